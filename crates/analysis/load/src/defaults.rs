@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use rumormill_scenario::{RUMORMILL, Scenario, ScenarioBuilder, ScenarioError, TYPICAL_CPU_PER_PACKET};
+use rumormill_scenario::{
+    RUMORMILL, Scenario, ScenarioBuilder, ScenarioError, TYPICAL_CPU_PER_PACKET, Trace,
+};
 
 /// The size of a value in bytes.
 const WRITE_BYTES: usize = 1_000;
@@ -75,7 +77,8 @@ pub fn with_defaults(mut builder: ScenarioBuilder, has_full_state: bool) -> Resu
     // Scheduled faults, joins and writes must fit in the long step, so don't shorten it if there are any.
     if scenario.stages.is_empty() {
         let is_short = !is_simulated && !crate::plan::has_events(&scenario);
-        let seconds = if is_short { REAL_TIME_LONG_STEP } else { SIMULATED_LONG_STEP }.as_secs();
+        let long_step = if is_short { REAL_TIME_LONG_STEP } else { SIMULATED_LONG_STEP };
+        let seconds = long_step.max(builder.trace().map(Trace::duration).unwrap_or_default()).as_secs();
         builder.set_defaults(&[&format!("phases.measure={seconds}s")])?;
     }
 

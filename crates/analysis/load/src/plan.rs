@@ -144,7 +144,7 @@ fn without_events(scenario: &Scenario) -> Scenario {
     let mut quiet = scenario.clone();
     quiet.faults.clear();
     quiet.writes.clear();
-    quiet.workload.trace.clear();
+    quiet.workload.trace = None;
     quiet.workload.joins_per_second = 0.0;
     quiet.workload.leaves_per_second = 0.0;
     quiet.workload.proposals_per_second = 0.0;

@@ -4,9 +4,7 @@
 //! `load`.
 
 mod lists;
-mod records;
 mod scenario;
-pub(crate) mod value_file;
 pub(crate) mod values;
 
 use std::path::PathBuf;

@@ -15,7 +15,7 @@ use rumormill_scenario::{BackendKind, Scenario};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    AgentSpawner, FleetCluster, FleetSpec, Interface, Launcher, join_errors,
+    AgentSpawner, FleetCluster, FleetSpec, Interface, Launcher, inputs, join_errors,
     launcher::{AgentCommand, PodGuard},
     random_number,
     upload::OwnExecutable,
@@ -156,7 +156,7 @@ impl Fleet {
             version: self.version.to_owned(),
             protocol: variant.protocol.to_owned(),
             scenario: variant.scenario.to_toml(),
-            values: variant.scenario.workload.values.clone(),
+            inputs: inputs::encode(&variant.scenario),
             shards: self.shards(nodes, cores()),
             nodes,
             host: (!self.is_local()).then(|| self.host.clone()),

@@ -49,8 +49,8 @@ pub struct FleetSpec {
     pub protocol: String,
     /// The resolved scenario as TOML.
     pub scenario: String,
-    /// The scenario's value source. Agents need a file's contents to build the initial state.
-    pub values: rumormill_scenario::Values,
+    /// The encoded content of the scenario's values file and trace, or empty if it has neither.
+    pub inputs: Vec<u8>,
     /// Node threads per agent, or 0 for automatic.
     pub shards: u32,
     /// Number of nodes in the whole fleet.

@@ -23,6 +23,7 @@ mod cluster;
 mod encoding;
 mod event_queue;
 mod frame;
+mod inputs;
 mod last_input;
 mod launcher;
 mod location;

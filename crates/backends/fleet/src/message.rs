@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 
 use rumormill_harness::{Capabilities, StateQuery, StateReport};
 use rumormill_net::tls::real::ClusterKey;
-use rumormill_protocol::{IpVersion, NodeId, Time, Value};
+use rumormill_protocol::{IpVersion, NodeId, Time};
 use rumormill_results::{HostEnvironment, MachineUsage};
 use serde::{Deserialize, Serialize};
 
@@ -43,9 +43,9 @@ pub(crate) enum AgentRequest {
     /// Carries the send time once the run has begun, which [`Reply::Pong`] echoes. Pings precede the version
     /// check, so this must remain the first variant.
     Ping(Option<u64>),
-    /// A chunk of the `--values` file, sent before the scenario and acknowledged by
-    /// [`Reply::ValuesReceived`].
-    Values(Vec<Value>),
+    /// A chunk of the [`inputs`](crate::inputs), sent before the scenario and acknowledged by
+    /// [`Reply::InputsReceived`].
+    Inputs(Vec<u8>),
     /// Binds the sockets. Answered by [`Reply::Prepared`] or [`Reply::Rejected`].
     Prepare(AgentSetup),
     /// Starts probing the other agents. Answered by [`Reply::Probed`].
@@ -168,7 +168,7 @@ pub(crate) enum Reply {
         sent_ns: Option<u64>,
         clock_ns: u64,
     },
-    ValuesReceived,
+    InputsReceived,
     Prepared {
         location: ProcessLocation,
         environment: Option<Box<HostEnvironment>>,

@@ -101,7 +101,7 @@ fn state_bytes(scenario: &Scenario, processes: usize) -> f64 {
     let cluster = &scenario.cluster;
     let workload = &scenario.workload;
     let nodes = scenario.total_nodes() as f64;
-    let entries = scenario.initial_data().keys as f64;
+    let entries = scenario.stored_data().keys as f64;
 
     let random = scenario.random_write_count();
     let rumormill_scenario::WriteTotals { count: fixed, bytes: fixed_bytes } = scenario.fixed_writes();
@@ -155,8 +155,8 @@ pub(crate) fn required_cores(scenario: &Scenario, footprint: &Footprint, cost: P
 
 /// Number of nodes stopped by faults.
 fn failures(scenario: &Scenario) -> usize {
-    let stops = scenario.faults.iter().filter(|fault| fault.kind.stops_nodes());
-    stops.map(|fault| fault.nodes.count(scenario.cluster.nodes)).sum()
+    let stops = scenario.plan.faults.iter().filter(|fault| fault.kind.stops_nodes());
+    stops.map(|fault| fault.nodes.len()).sum()
 }
 
 #[cfg(test)]

@@ -10,7 +10,7 @@ use rumormill_harness::{
 };
 use rumormill_protocol::IpVersion;
 use rumormill_results::{Metric, MetricGroup, Problem, Run, metric};
-use rumormill_scenario::{BackendKind, Boot, Fault, FaultKind, Scenario, Values};
+use rumormill_scenario::{BackendKind, Boot, Fault, FaultKind, Scenario, TraceValue, Values};
 use tracing::info;
 
 use crate::{BOOT_TIMEOUT, NODES_MAX, ProgramClusterSpec, Recipe, capacity, launch, write_template};
@@ -192,6 +192,7 @@ pub fn variant(scenario: &Scenario) -> Result<Variant, Error> {
         scenario.phases.warm_up = scenario.phases.warm_up.max(steady_after.for_nodes(scenario.cluster.nodes));
     }
     scenario.update_plan()?;
+    check_trace(&name, &scenario, &unsupported)?;
 
     let capabilities = &mut scenario.node.capabilities;
     capabilities.detector_warm_up =
@@ -205,6 +206,37 @@ pub fn variant(scenario: &Scenario) -> Result<Variant, Error> {
     let name: &'static str = name.leak();
     let backend = ProgramsBackend { recipe: Arc::new(recipe), unsupported, replaces_values };
     Ok(Variant { name, ..Variant::without_factory(scenario, name, Arc::new(backend)) })
+}
+
+/// Rejects unsupported events that are still in the scenario. Those of a trace can't be removed, because they
+/// depend on each other.
+fn check_trace(name: &str, scenario: &Scenario, unsupported: &[UnsupportedSetting]) -> Result<(), Error> {
+    let plan = &scenario.plan;
+    for (feature, events, is_needed) in [
+        (UnsupportedSetting::Writes, "writes", scenario.has_writes()),
+        (UnsupportedSetting::Joins, "joins", !plan.joins.is_empty()),
+        (UnsupportedSetting::Leaves, "leaves", !plan.leaves.is_empty()),
+        (
+            UnsupportedSetting::FailureDetection,
+            "crashes",
+            plan.faults.iter().any(|fault| fault.kind == FaultKind::Crash),
+        ),
+    ] {
+        if is_needed && unsupported.contains(&feature) {
+            return Err(Error::unsupported_trace(name, events));
+        }
+    }
+
+    if scenario
+        .traced_workload()
+        .is_some_and(|trace| trace.outline.peak_writes_per_second > CONCURRENT_WRITES_MAX)
+    {
+        return Err(Error::unsupported_trace(
+            name,
+            &format!("bursts of over {CONCURRENT_WRITES_MAX} writes"),
+        ));
+    }
+    Ok(())
 }
 
 /// Whether the recipe that `protocol` names can pass JSON values to its program.
@@ -222,15 +254,18 @@ fn replaces_values(scenario: &Scenario, recipe: &Recipe) -> bool {
         return false;
     }
     let Some(command) = &recipe.write else { return false };
-    match &scenario.workload.values {
+    let is_replaced = |value: &[u8]| !write_template::can_pass_unchanged(command, value);
+    let replaces_generated = match &scenario.workload.values {
         Values::Random => true,
-        Values::Json => !write_template::can_pass_unchanged(command, b"{}"),
-        Values::File(file) => !file
-            .content()
-            .unwrap_or_default()
-            .iter()
-            .all(|value| write_template::can_pass_unchanged(command, value)),
-    }
+        Values::Json => is_replaced(b"{}"),
+        Values::File(file) => file.content().unwrap_or_default().iter().any(|value| is_replaced(value)),
+    };
+
+    let Some(trace) = scenario.traced_workload() else { return replaces_generated };
+    trace.writes().filter_map(|write| write.value).any(|value| match value {
+        TraceValue::Recorded(value) => is_replaced(&value),
+        TraceValue::Generated { .. } => replaces_generated,
+    })
 }
 
 /// Removes the parts of a scenario that a program does not support, and returns them.
@@ -263,24 +298,16 @@ fn remove_unsupported(scenario: &mut Scenario, recipe: &Recipe) -> Vec<Unsupport
     let has_partial_view = recipe.dials_random_members();
     let can_join = has_partial_view || events.alive.is_some() && recipe.view.is_none();
     let joins = remove_faults(&mut scenario.faults, !can_join, |kind| *kind == FaultKind::JoinStorm);
-    let traced_joins = workload.trace.iter().any(|event| event.joins);
-    let traced_leaves = workload.trace.iter().any(|event| !event.joins);
-    if joins || !can_join && (workload.joins_per_second > 0.0 || traced_joins) {
+    if joins || !can_join && !scenario.plan.joins.is_empty() {
         unsupported.push(UnsupportedSetting::Joins);
         workload.joins_per_second = 0.0;
     }
 
     let can_leave = recipe.leave.is_some() && events.left.is_some();
     let leaves = remove_faults(&mut scenario.faults, !can_leave, |kind| *kind == FaultKind::Leave);
-    if leaves || !can_leave && (workload.leaves_per_second > 0.0 || traced_leaves) {
+    if leaves || !can_leave && !scenario.plan.leaves.is_empty() {
         unsupported.push(UnsupportedSetting::Leaves);
         workload.leaves_per_second = 0.0;
-    }
-
-    // The joins and leaves of a trace depend on each other. If either kind is unsupported, drop the whole
-    // trace.
-    if !can_join && traced_joins || !can_leave && traced_leaves {
-        workload.trace.clear();
     }
 
     if remove_faults(&mut scenario.faults, true, |kind| kind.affects_clocks()) {
@@ -316,8 +343,8 @@ fn remove_faults(faults: &mut Vec<Fault>, is_unsupported: bool, is_kind: fn(&Fau
 /// Returns the largest value that the program accepts. Text values need extra space for the write's name,
 /// whereas filler already accounts for it.
 fn value_bytes_max(scenario: &Scenario, recipe: &Recipe) -> Option<usize> {
-    let name_bytes =
-        if scenario.workload.values == Values::Random { 0 } else { write_template::NAME_BYTES_MAX };
+    let is_filler = scenario.workload.values == Values::Random && scenario.traced_workload().is_none();
+    let name_bytes = if is_filler { 0 } else { write_template::NAME_BYTES_MAX };
     Some(recipe.write_bytes_max?.saturating_sub(name_bytes))
 }
 
@@ -337,12 +364,12 @@ fn validate(name: &str, recipe: &Recipe, scenario: &Scenario) -> Result<(), Erro
         && let Some(max) = value_bytes_max(scenario, recipe)
         && bytes > max
     {
-        match scenario.workload.values.file() {
-            Some(_) => Error::input(format!(
+        match key {
+            "workload.values" | "workload.trace" => Error::input(format!(
                 "`{key}` has values of up to {bytes} bytes, but {name} accepts at most {max}"
             ))
             .hint("remove the larger values from the file"),
-            None => Error::input(format!("`{key}` is {bytes}, but {name} accepts at most {max}"))
+            _ => Error::input(format!("`{key}` is {bytes}, but {name} accepts at most {max}"))
                 .hint(format!("use `--set {key}={max}`")),
         }
     } else if let Some(writes) = scenario.writes.iter().find(|writes| writes.count > CONCURRENT_WRITES_MAX) {

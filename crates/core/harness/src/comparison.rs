@@ -16,9 +16,14 @@ const BUSY_BEFORE_START_FRACTION: f64 = 0.25;
 /// # Errors
 /// If one cannot run anywhere.
 pub fn check(variants: &[Variant]) -> Result<(), Error> {
-    for Variant { scenario, factory, backend, point, .. } in variants {
+    for Variant { scenario, factory, backend, point, name, .. } in variants {
         scenario.workload.values.require_content()?;
         scenario.check_clock()?;
+        if scenario.traced_workload().is_some_and(|trace| trace.outline.has_deletes)
+            && !scenario.node.capabilities.has_deletes
+        {
+            return Err(Error::unsupported_trace(name, "deletes"));
+        }
         if let Some(factory) = factory {
             factory.check(scenario, backend.name()).map_err(|error| error.at(point))?;
         }
@@ -80,6 +85,9 @@ pub fn header(variants: &[Variant]) -> String {
     let mut header = String::new();
     if variants[0].scenario.workload.values.file().is_some() {
         header += "# The values come from a file. Pass it with --values to reproduce the run.\n";
+    }
+    if variants[0].scenario.workload.trace.is_some() {
+        header += "# The run replays a trace. Pass it with --trace to reproduce the run.\n";
     }
 
     let has_commands = variants.iter().any(|variant| variant.has_programs() || variant.command().is_some());

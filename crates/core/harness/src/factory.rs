@@ -132,7 +132,7 @@ fn setup(scenario: &Scenario, backend: BackendKind) -> NodeSetup {
 
 fn shape(scenario: &Scenario, backend: BackendKind) -> ClusterShape {
     let cluster = &scenario.cluster;
-    let data = scenario.initial_data();
+    let data = scenario.stored_data();
     ClusterShape {
         nodes: cluster.nodes,
         total_nodes: scenario.total_nodes(),

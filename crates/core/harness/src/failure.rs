@@ -34,6 +34,12 @@ pub enum Error {
 }
 
 impl Error {
+    /// The error for a trace with `events` that the nodes of the variant `name` can't perform.
+    pub fn unsupported_trace(name: &str, events: &str) -> Self {
+        Self::input(format!("the trace has {events}, which {name} doesn't support"))
+            .hint("remove them from the trace")
+    }
+
     /// Rejects the input, keeping the full context chain of an `anyhow::Error`.
     pub fn input(problem: impl fmt::Display) -> Self {
         Self::Input { problem: format!("{problem:#}"), hints: Vec::new() }

@@ -80,7 +80,7 @@ impl<'a> BootedCluster<'a> {
             nodes: cluster.nodes(),
             capabilities: cluster.capabilities(),
             initial_versions: nodes.map(|writer| initial_version(scenario, writer)).collect(),
-            initial_keys: initial_keys(scenario).collect(),
+            initial_keys: initial_keys(scenario),
             ..InitialState::default()
         };
 
@@ -169,8 +169,7 @@ impl<'a> BootedCluster<'a> {
     /// These writes must survive the restart. We have to query the nodes because boot events aren't recorded.
     fn surviving_initial_writes(&mut self, scenario: &Scenario) -> Result<Vec<(NodeId, Dot)>, ClusterError> {
         let stopped: NodeSet = scenario.plan.stopped_nodes().collect();
-        let restarts =
-            scenario.plan.faults.iter().filter(|fault| fault.kind.stops_nodes() && fault.duration.is_some());
+        let restarts = scenario.plan.faults.iter().filter(|fault| fault.restarts());
         let mut writers: Vec<_> = restarts.flat_map(|fault| fault.nodes.iter().copied()).collect();
         writers.retain(|&writer| scenario.owner_index(writer).is_some());
         writers.sort_unstable();
@@ -243,7 +242,7 @@ impl Runner<'_, '_> {
     ///
     /// A cluster's first write can cost 15 times as much as later ones because it builds the broadcast tree.
     /// In real time the backlog can outlast the warm-up, so we let it clear and start over. That isn't
-    /// possible for a remote cluster, whose agents already have their schedule.
+    /// possible for a remote cluster, whose agents already have their schedule, or for a trace.
     fn warm_up(&mut self, is_first: bool) -> Result<WarmUp, Abort> {
         let phases = &self.scenario.phases;
         if let Some(remote) = self.cluster.remote() {
@@ -258,6 +257,7 @@ impl Runner<'_, '_> {
             && self.cluster.capabilities().is_real_time()
             && self.cluster.remote().is_none()
             && self.scenario.workload.writes_per_second > 0.0
+            && self.scenario.traced_workload().is_none()
             && phases.fault_lead_time.is_zero();
         if !can_repeat {
             return self.advance(start + phases.warm_up).map(|()| WarmUp::Done);

@@ -2,7 +2,7 @@
 
 use std::{slice, sync::Arc, time::Duration};
 
-use rumormill_protocol::NodeKind;
+use rumormill_protocol::{NodeKind, UnreportedData};
 use rumormill_results::{Environment, Labels, Point, Problem, Run};
 use rumormill_scenario::{Scenario, changed_settings, unused_keys};
 
@@ -182,6 +182,12 @@ impl Variant {
 
     fn boot_and_measure(&self, cluster: &mut dyn Cluster, progress: &mut dyn Progress) -> Result<Run, Error> {
         let capabilities = cluster.capabilities();
+        if capabilities.unreported.contains(&UnreportedData::Writes)
+            && self.scenario.traced_workload().is_some()
+        {
+            return Err(Error::unsupported_trace(self.name, "writes"));
+        }
+
         let mut booted = BootedCluster::boot(&self.scenario, cluster, progress)?;
         let mut run = booted.measure(&self.scenario)?;
         for problem in self.warnings.iter().cloned() {

@@ -2,6 +2,7 @@
 //!
 //! Each generator has its own module and random stream, and is registered in [`from_scenario`].
 
+mod change;
 mod deletes;
 mod fixed_writes;
 mod initial;
@@ -9,6 +10,7 @@ mod json;
 mod keys;
 mod proposals;
 mod random_writes;
+mod replay;
 mod sample;
 mod slots;
 mod values;
@@ -41,6 +43,11 @@ pub(crate) fn from_scenario(
     writers: &Writers,
 ) -> Vec<Box<dyn StepGenerator>> {
     let measured = start + scenario.phases.warm_up;
+    let proposals = Box::new(proposals::Proposals::new(scenario, measured));
+    if let Some(trace) = scenario.traced_workload() {
+        return vec![proposals, Box::new(replay::Replay::new(scenario, trace, start))];
+    }
+
     let rate = scenario.workload.writes_per_second;
     let warm_up = vec![WriteStage::constant(scenario.phases.warm_up, rate)];
     let mut stages = scenario.stages.clone();
@@ -49,7 +56,7 @@ pub(crate) fn from_scenario(
     }
 
     vec![
-        Box::new(proposals::Proposals::new(scenario, measured)),
+        proposals,
         Box::new(fixed_writes::FixedWriteGenerator::new(scenario, measured, writers)),
         Box::new(random_writes::RandomWrites::new(scenario, start, warm_up, RandomStream::WarmUp, writers)),
         Box::new(random_writes::RandomWrites::new(

@@ -33,6 +33,8 @@ pub struct ProtocolCapabilities {
     pub gossips_with_seeds: bool,
     /// Whether the protocol supports consensus proposals.
     pub has_consensus: bool,
+    /// Whether the protocol can delete keys.
+    pub has_deletes: bool,
     /// Whether every [`Delta`](crate::MessageCategory::Delta) message carries exactly one write, which lets
     /// results report copies per write.
     pub sends_single_writes: bool,

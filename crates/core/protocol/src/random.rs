@@ -39,6 +39,8 @@ pub enum RandomStream {
     Turns = 11,
     /// The order in which values are drawn from a file.
     Values = 12,
+    /// The bytes that a partial update changes.
+    Changes = 13,
 }
 
 /// Derives a stream's seed from the run's seed. Pass `None` as `node` for a cluster-wide stream.

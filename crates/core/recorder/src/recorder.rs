@@ -18,26 +18,26 @@ mod suspects;
 use std::{
     collections::{BTreeMap, BTreeSet},
     ops::Range,
+    sync::Arc,
 };
 
+use eviction::EvictionSchedule;
+use recent::RecentWrites;
 use rumormill_net::PacketLog;
 use rumormill_protocol::{Key, NodeId, NodeSet, Time};
 use rumormill_scenario::{FaultKind, MeasuredNodes, Scenario};
+use suspects::Suspects;
 
 use crate::{
     Capabilities, ProgressSample, TimedEvent, TimedSnapshot,
-    collector::all::Collectors,
-    collector::{Collector, Departure, DepartureKind, Observation},
+    collector::{Collector, Departure, DepartureKind, Observation, all::Collectors},
     traffic::Meter,
     truth::{ExpectedKeys, GroundTruth, Pair, WriteRequest, ZoneMap},
 };
 
 pub use continuation::EarlierRuns;
-use eviction::EvictionSchedule;
 pub use recent::RecentWriteStats;
-use recent::RecentWrites;
 pub use result::RunOutcome;
-use suspects::Suspects;
 
 /// The state of a cluster when its warm-up begins.
 #[derive(Clone, Debug, Default)]
@@ -51,8 +51,8 @@ pub struct InitialState {
     /// The version of each node's last preloaded write, indexed by node ID. Initial writes are excluded from
     /// the metrics.
     pub initial_versions: Vec<u64>,
-    /// The keys that are preloaded before the run. Every node with initial writes uses this same set.
-    pub initial_keys: BTreeSet<Key>,
+    /// The keys that are preloaded before the run, by node ID.
+    pub initial_keys: Vec<Arc<BTreeSet<Key>>>,
     /// The state that earlier runs have left in the cluster. It is empty for a newly started cluster. See
     /// [`Recorder::continued_state`].
     pub earlier_runs: EarlierRuns,

@@ -218,5 +218,5 @@ impl<'a> Traffic<'a> {
 /// Whether joins, leaves or faults can change the traffic during the measured phase. Crashes do not count.
 pub(crate) fn changes_traffic(scenario: &Scenario) -> bool {
     let has_churn = !scenario.plan.joins.is_empty() || !scenario.plan.leaves.is_empty();
-    has_churn || scenario.faults.iter().any(|fault| !matches!(fault.kind, FaultKind::Crash))
+    has_churn || scenario.plan.faults.iter().any(|fault| !matches!(fault.kind, FaultKind::Crash))
 }

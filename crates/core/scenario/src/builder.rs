@@ -12,18 +12,16 @@ use std::{
 };
 
 use humantime::format_duration;
-use rumormill_protocol::{LIBRARY, ProtocolCapabilities, settings::Syntax};
+use rumormill_protocol::{LIBRARY, ProtocolCapabilities};
 use toml::{Table, Value};
 
 use crate::{
-    Fault, Protocols, RUMORMILL, ScenarioError, Shape, ValueFile,
+    Fault, Protocols, RUMORMILL, ScenarioError, Shape, Trace, ValueFile,
     keys::{self, search::unknown_key_error},
     matrix::axis::{self, Axis},
     paths, preset, regions, stages,
     table::TextFile,
-    topology,
-    trace::{self, Trace},
-    window,
+    topology, window,
     workload::{named, sizes},
     zones,
 };
@@ -47,6 +45,8 @@ pub struct ScenarioBuilder {
     pub(crate) has_default_size: bool,
     /// The file passed to `--values`.
     pub(crate) value_file: Option<ValueFile>,
+    /// The file passed to `--trace`.
+    pub(crate) trace: Option<Trace>,
     /// The base directory and reader for files that the scenario refers to.
     files: Option<(PathBuf, ReadText)>,
 }
@@ -75,6 +75,7 @@ impl ScenarioBuilder {
             axes: Vec::new(),
             has_default_size: false,
             value_file: None,
+            trace: None,
             files: None,
         }
     }
@@ -175,11 +176,7 @@ impl ScenarioBuilder {
         if let Some(name) = layer.get("protocol") {
             self.protocols.find(&paths::unquoted(name))?;
         }
-        if let Some(trace) = paths::get(&layer, trace::KEY) {
-            let (name, text) = self.file(trace::KEY, trace)?;
-            let events = trace::read(TextFile { name: &name, text: &text })?;
-            paths::merge(&mut layer, paths::nest(trace::KEY, Trace::write(events)));
-        }
+
         check::table("", &mut layer, &self.protocols, entry)?;
 
         // Expand built-in names first, so that the layer's other keys can override them.

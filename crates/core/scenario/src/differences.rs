@@ -91,7 +91,7 @@ pub fn changed_settings(scenario: &Scenario, protocols: &Protocols) -> Vec<Strin
 pub(crate) fn defaults(scenario: &Scenario, protocols: &Protocols) -> Table {
     let mut defaults = Scenario { has_fixed_warm_up: true, ..Scenario::default() };
     defaults.phases.measure = defaults.auto_window();
-    defaults.phases.crash_rounds = usize::from(scenario.is_stable());
+    defaults.phases.crash_rounds = usize::from(scenario.is_stable() && scenario.workload.trace.is_none());
     if scenario.clock() != Some(Clock::Real) {
         defaults.network.latency = SIMULATED_LATENCY;
     }

@@ -55,8 +55,7 @@ impl Scenario {
             return Duration::ZERO;
         };
 
-        let batches = self.writes.iter().map(|writes| writes.all_bytes(self));
-        let write_bytes = batches.fold(self.workload.write_bytes, usize::max);
+        let write_bytes = self.largest_burst_bytes().max(self.workload.write_bytes);
         let state_bytes = self.cluster.keys_per_node * self.cluster.value_bytes + self.cluster.constant_bytes;
         let bits = 8.0 * self.cluster.nodes as f64 * (state_bytes + write_bytes) as f64;
         Duration::from_secs_f64(bits / bits_per_second as f64)

@@ -72,7 +72,7 @@ pub enum ScenarioError {
         /// The underlying error.
         error: Box<Self>,
     },
-    /// An error in a latency matrix or churn trace.
+    /// An error in a latency matrix.
     #[error("{file}, line {line}, column {column}: {problem}")]
     InTable {
         /// The file name, or the key if the table is inline.

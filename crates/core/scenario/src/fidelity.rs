@@ -49,7 +49,7 @@ impl Scenario {
             || self.faults.iter().any(|fault| disrupts_connections(fault.kind))
             || self.is_single_catch_up()
             || self.longest_write().is_some_and(|(_, bytes)| bytes > SMALL_WRITE_BYTES_MAX)
-            || self.writes.iter().any(|burst| burst.all_bytes(self) > SMALL_WRITE_BYTES_MAX)
+            || self.largest_burst_bytes() > SMALL_WRITE_BYTES_MAX
     }
 
     /// Whether the simulator may deliver several messages as one, because nothing splits, queues or drops

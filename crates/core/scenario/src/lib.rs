@@ -17,7 +17,7 @@ mod fault;
 mod fidelity;
 mod group;
 mod keys;
-mod limits;
+pub mod limits;
 mod matrix;
 mod name;
 mod node_selector;
@@ -74,10 +74,10 @@ pub use settings::{
 };
 pub use stages::WriteStage;
 pub use topology::topologies;
-pub use trace::ChurnEvent;
+pub use trace::{MembershipChange, Trace, TraceNode, TraceOutline, TraceValue, TraceWrite, WriteSource};
 pub use unused_keys::{is_used, unused_keys};
 pub use workload::{
-    sizes::InitialData,
+    sizes::StoredData,
     values::{ValueFile, Values},
     writers::Writers,
 };

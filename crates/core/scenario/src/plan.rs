@@ -23,7 +23,8 @@ pub struct FaultPlan {
     /// The seed nodes for later joins and restarts: those listed in `cluster.seeds`, or else the lowest IDs
     /// that no fault stops. May be empty if every node restarts.
     pub seeds: Vec<NodeId>,
-    /// The total node count. IDs go first to the initial nodes, then to each `join_storm`, then to `joins`.
+    /// The total node count. IDs go to the initial nodes, a trace's joins, each `join_storm` and random joins, in
+    /// that order.
     pub nodes: usize,
 }
 
@@ -34,10 +35,12 @@ impl Scenario {
         let [fault] = &self.plan.faults[..] else { return false };
         let nodes_return = fault.duration.is_some() && !fault.kind.affects_clocks();
         let has_churn = !self.plan.joins.is_empty() || !self.plan.leaves.is_empty();
-        let ends_idle = match self.stages.last() {
+        let has_no_rate = match self.stages.last() {
             Some(stage) => stage.is_idle(),
-            None => self.workload.writes_per_second == 0.0,
+            None => self.workload.writes_per_second == 0.0 || self.traced_workload().is_some(),
         };
+        let back_at = fault.end().unwrap_or(fault.at).saturating_sub(self.phases.fault_lead_time);
+        let ends_idle = has_no_rate && self.last_timed_write() <= Some(back_at);
 
         match fault.kind {
             _ if has_churn => false,
@@ -59,20 +62,17 @@ impl FaultPlan {
     /// # Errors
     /// If a fault or a leave needs more nodes than are available.
     pub(crate) fn new(scenario: &Scenario) -> Result<Self, ScenarioError> {
-        let mut plan = Self { nodes: scenario.cluster.nodes, ..Self::default() };
+        let mut plan = Self::from_trace(scenario);
+        plan.faults = select(scenario, &plan)?;
 
-        plan.faults = select(scenario)?;
-        let initial_nodes = (0..plan.nodes as u32).map(NodeId);
-        let mut stopped = BTreeSet::<NodeId>::new();
-        let mut protected = BTreeSet::<NodeId>::new();
+        let initial_nodes = (0..scenario.cluster.nodes as u32).map(NodeId);
+        let stopped: BTreeSet<_> = plan.stopped_nodes().collect();
+        let mut protected: BTreeSet<_> = scenario.nodes_needed_by_trace(Duration::ZERO).collect();
         let mut joiners = Vec::new();
         for fault in &plan.faults {
             if fault.kind == FaultKind::JoinStorm {
                 plan.nodes += fault.nodes.len();
                 joiners.extend(fault.nodes.iter().map(|&node| (fault.at, node)));
-            }
-            if fault.kind.stops_nodes() {
-                stopped.extend(&fault.nodes);
             }
             // A rekey may target the whole cluster, which would leave no candidates for churn.
             if fault.kind != FaultKind::Rekey {
@@ -96,18 +96,14 @@ impl FaultPlan {
         let mut leave_candidates: Vec<_> =
             initial_nodes.filter(|id| !protected.contains(id) && !plan.seeds.contains(id)).collect();
 
-        if !scenario.workload.trace.is_empty() {
-            plan.replay_trace(scenario, leave_candidates, &mut random)?;
-            return Ok(plan);
-        }
-
         for at in times(workload.joins_per_second, measured, &mut random) {
-            plan.joins.push((at, NodeId(plan.nodes as u32)));
+            let join = (at, NodeId(plan.nodes as u32));
+            plan.joins.push(join);
+            joiners.push(join);
             plan.nodes += 1;
         }
 
         // A new node becomes a candidate for leaving only once it has joined.
-        joiners.extend(&plan.joins);
         joiners.sort();
         let mut joiners = joiners.into_iter().peekable();
         for at in times(workload.leaves_per_second, measured, &mut random) {
@@ -127,6 +123,8 @@ impl FaultPlan {
                 .push((at, leave_candidates.swap_remove(random.random_range(0..leave_candidates.len()))));
         }
 
+        plan.joins.sort();
+        plan.leaves.sort();
         Ok(plan)
     }
 }

@@ -83,7 +83,7 @@ impl PlannedFault {
         planned
     }
 
-    fn new(fault: &Fault, at: Duration, nodes: Vec<NodeId>) -> Self {
+    pub(crate) fn new(fault: &Fault, at: Duration, nodes: Vec<NodeId>) -> Self {
         let &Fault { kind, duration, ref settings, .. } = fault;
         Self { at, kind, duration, settings: settings.clone(), nodes, first_side: None, recurrence: None }
     }
@@ -97,6 +97,11 @@ impl PlannedFault {
     #[inline]
     pub fn end(&self) -> Option<Duration> {
         self.duration.map(|duration| self.at + duration)
+    }
+
+    /// Whether the fault stops nodes that later rejoin.
+    pub const fn restarts(&self) -> bool {
+        self.kind.stops_nodes() && self.duration.is_some()
     }
 
     /// Whether restarted nodes get a new address.

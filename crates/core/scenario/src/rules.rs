@@ -5,12 +5,9 @@ mod faults;
 use humantime::format_duration;
 
 use crate::{
-    Boot, FaultKind, NodeSelector, Scenario, ScenarioError, group, limits::JOINING_NODES_MAX,
-    settings::cluster::KEYS_PER_NODE_MAX,
+    Boot, FaultKind, NodeSelector, Scenario, ScenarioError, group,
+    limits::{JOINING_NODES_MAX, KEYS_PER_NODE_MAX, STATE_BYTES_MAX},
 };
-
-/// The maximum size of all values in a cluster, 1 GiB. Each value is stored once per process.
-const STATE_BYTES_MAX: usize = 1 << 30;
 
 /// Limit on the total across all `[[write]]` entries, which are planned in memory before the run.
 const FIXED_WRITES_MAX: f64 = 1e6;
@@ -30,6 +27,7 @@ pub(super) fn check(scenario: &mut Scenario) -> Result<(), ScenarioError> {
     workload(scenario)?;
     churn(scenario)?;
     faults::check(scenario)?;
+    scenario.check_trace_duration()?;
 
     // Planning assumes the checks above, and the remaining ones need the plan.
     scenario.update_plan()?;
@@ -56,7 +54,7 @@ fn cluster(scenario: &Scenario) -> Result<(), ScenarioError> {
 fn state(scenario: &Scenario) -> Result<(), ScenarioError> {
     let cluster = &scenario.cluster;
     let nodes = scenario.total_nodes();
-    if scenario.node.capabilities.writes_are_events {
+    if scenario.node.capabilities.writes_are_events || scenario.traced_workload().is_some() {
         return Ok(());
     }
 
@@ -73,7 +71,7 @@ fn state(scenario: &Scenario) -> Result<(), ScenarioError> {
 
     let growth_bytes = scenario.workload.write_bytes.saturating_sub(cluster.value_bytes);
     let state_bytes =
-        scenario.initial_data().bytes + scenario.owner_count() * cluster.keys_per_node * growth_bytes;
+        scenario.stored_data().bytes + scenario.owner_count() * cluster.keys_per_node * growth_bytes;
     if state_bytes > STATE_BYTES_MAX {
         let problem = format!(
             "is {}, so {} nodes would store up to {state_bytes} bytes in {}-byte values (the maximum is \
@@ -121,11 +119,6 @@ fn churn(scenario: &Scenario) -> Result<(), ScenarioError> {
         ("workload.joins_per_second", scenario.workload.joins_per_second),
         ("workload.leaves_per_second", scenario.workload.leaves_per_second),
     ] {
-        if rate > 0.0 && !scenario.workload.trace.is_empty() {
-            let problem = format!("is {rate}, but `workload.trace` already defines all joins and leaves");
-            return conflict(key, problem, "remove one of them");
-        }
-
         let churned_nodes = rate * measure;
         if churned_nodes > JOINING_NODES_MAX {
             let problem = format!(

@@ -100,8 +100,7 @@ impl Scenario {
     pub fn replaced_seeds(&self) -> Option<u64> {
         let Seeds::Count(count) = self.cluster.seeds else { return None };
         let default_seeds = (0..count as u32).map(NodeId);
-        let restarts =
-            self.plan.faults.iter().filter(|fault| fault.kind.stops_nodes() && fault.duration.is_some());
+        let restarts = self.plan.faults.iter().filter(|fault| fault.restarts());
         let all_stop =
             restarts.into_iter().any(|fault| default_seeds.clone().all(|node| fault.nodes.contains(&node)));
         let has_seeds = !self.node.capabilities.dials_random_members;

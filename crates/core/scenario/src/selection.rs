@@ -10,7 +10,9 @@ use humantime::format_duration;
 use rand::seq::SliceRandom;
 use rumormill_protocol::{NodeId, Random, RandomStream, derive_seed, rank, seeded_rng};
 
-use crate::{Boot, Fault, FaultKind, NodeSelector, PlannedFault, Scenario, ScenarioError};
+use crate::{Boot, Fault, FaultKind, FaultPlan, NodeSelector, PlannedFault, Scenario, ScenarioError};
+
+const TRACE_HINT: &str = "put the event in the trace, or add listeners to target with `--nodes`";
 
 /// Selects every fault's nodes, deterministically for a given seed, and returns the faults sorted by time.
 ///
@@ -21,15 +23,21 @@ use crate::{Boot, Fault, FaultKind, NodeSelector, PlannedFault, Scenario, Scenar
 ///   do all other faults.
 /// - If only some nodes write, faults that stop nodes spare one writer in the same way.
 /// - A `join_storm` allocates IDs after those of the initial nodes.
-pub(crate) fn select(scenario: &Scenario) -> Result<Vec<PlannedFault>, ScenarioError> {
-    if scenario.faults.is_empty() {
+/// - The events of a trace, `traced`, take precedence.
+pub(crate) fn select(scenario: &Scenario, traced: &FaultPlan) -> Result<Vec<PlannedFault>, ScenarioError> {
+    if scenario.faults.is_empty() && traced.faults.is_empty() {
         return Ok(Vec::new());
     }
 
     let mut selection = Selection::new(scenario);
+    selection.planned.extend(traced.faults.iter().map(|fault| (usize::MAX, fault.clone())));
+    for node in traced.stopped_nodes() {
+        selection.survivors.remove(&node);
+    }
+
     // Plan stops first, because the other faults must avoid nodes that are down.
     selection.plan_stops()?;
-    selection.plan_others()?;
+    selection.plan_others(traced.nodes as u32)?;
 
     let mut planned = selection.planned;
     planned.sort_by_key(|(index, fault)| (fault.at, *index));
@@ -96,6 +104,13 @@ impl<'a> Selection<'a> {
                 draw(self.scenario, fault, &free, &self.all, &mut self.random)?
             };
 
+            if let Some(node) =
+                self.scenario.nodes_needed_by_trace(fault.at).find(|node| nodes.binary_search(node).is_ok())
+            {
+                let problem = format!("stops node {}, which the trace still needs", node.0);
+                return Err(ScenarioError::conflict("fault.nodes", problem, TRACE_HINT));
+            }
+
             for node in &nodes {
                 self.stoppable_nodes.remove(node);
                 if !fault.restarts() {
@@ -126,9 +141,8 @@ impl<'a> Selection<'a> {
         Ok(leaders)
     }
 
-    /// Plans the faults that leave their nodes running.
-    fn plan_others(&mut self) -> Result<(), ScenarioError> {
-        let mut next_new = self.scenario.cluster.nodes as u32;
+    /// Plans the faults that leave their nodes running. New nodes get IDs from `next_new`.
+    fn plan_others(&mut self, mut next_new: u32) -> Result<(), ScenarioError> {
         for (index, fault) in self.faults(false) {
             let nodes = if fault.kind == FaultKind::JoinStorm {
                 let first = next_new;
@@ -203,6 +217,11 @@ fn draw(
     let needs_seeds = scenario.cluster.boot == Boot::Join || fault.restarts();
     let requested = fault.nodes.count(scenario.cluster.nodes);
     let left = free.len();
+    if requested > left && scenario.workload.trace.is_some() {
+        let problem =
+            format!("is {requested} for a `{}`, but the trace leaves only {left} available", fault.kind);
+        return Err(ScenarioError::conflict("fault.nodes", problem, TRACE_HINT));
+    }
     if requested > left {
         return Err(shortage(fault, requested, left));
     }
@@ -220,12 +239,12 @@ fn draw(
 }
 
 /// The nodes that this fault must not stop: explicit targets of an overlapping `pause` or `block` fault, and
-/// nodes with a later `[[write]]`.
+/// nodes with a later `[[write]]` or events in the trace.
 fn spared_nodes(scenario: &Scenario, fault: &Fault) -> BTreeSet<NodeId> {
     let down = fault.span();
     let until = down.end.saturating_add(fault.over);
 
-    let mut spared = BTreeSet::new();
+    let mut spared: BTreeSet<_> = scenario.nodes_needed_by_trace(fault.at).collect();
     for other in scenario.faults.iter().filter(|other| other.kind.suspends_nodes()) {
         let needed = other.required_uptime();
         if needed.start < until && down.start < needed.end {

@@ -22,7 +22,7 @@ use toml::Table;
 use crate::{
     BackendKind, Boot, Clock, ClusterSettings, Fault, FaultPlan, Fidelity, FixedWrites, Group,
     NetworkSettings, Phases, ProtocolSettings, RUMORMILL, ScenarioError, WorkloadSettings, WriteStage, Zone,
-    matrix, name::Name, paths, topology::Topology, workload::sizes,
+    matrix, name::Name, paths, topology::Topology, trace, workload::sizes,
 };
 
 /// The cluster, network, workload and faults of a benchmark.
@@ -161,6 +161,14 @@ impl Scenario {
             if is_omitted {
                 paths::take(&mut table, path);
             }
+        }
+
+        if let Some(trace) = self.traced_workload() {
+            for path in trace::SUPPLIED_KEYS {
+                paths::take(&mut table, path);
+            }
+            // Record which part of the trace is the warm-up, even if a program has extended that phase.
+            table["phases"]["warm_up"] = humantime::format_duration(trace.warm_up).to_string().into();
         }
         table
     }

@@ -96,6 +96,9 @@ impl Scenario {
 
     /// The peak write rate across all stages and the warm-up, excluding `[[write]]` entries.
     pub fn peak_writes_per_second(&self) -> f64 {
+        if let Some(trace) = self.traced_workload() {
+            return trace.outline.peak_writes_per_second as f64;
+        }
         let rates = self.stages.iter().map(|stage| stage.writes_per_second);
         rates.fold(self.workload.writes_per_second, f64::max)
     }

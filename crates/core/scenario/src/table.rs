@@ -1,4 +1,4 @@
-//! A lenient reader for CSV, TSV and Markdown tables, used for latency matrices and churn traces.
+//! A lenient reader for CSV, TSV and Markdown tables, used for latency matrices.
 
 use csv::{ReaderBuilder, Trim};
 

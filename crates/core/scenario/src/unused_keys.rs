@@ -1,8 +1,8 @@
 //! Detects non-default settings that have no effect, for the `settings-without-effect` warning.
 
 use crate::{
-    Boot, DeclaredProtocol, Fault, FaultKind, FaultSettings, HostState, Owners, ProtocolSettings, Protocols,
-    Scenario,
+    Boot, DeclaredProtocol, FaultKind, FaultSettings, HostState, Owners, PlannedFault, ProtocolSettings,
+    Protocols, Scenario,
     differences::{self, pairs},
     paths, preset,
     protocols::PRESET,
@@ -129,6 +129,8 @@ pub fn is_used(scenario: &Scenario, path: &str) -> bool {
     let writes = scenario.has_writes();
     let has_state = !capabilities.writes_are_events;
     let has_values = has_state && scenario.cluster.keys_per_node > 0;
+    let has_generated_values =
+        scenario.traced_workload().is_none_or(|trace| trace.outline.has_generated_values);
     // Either size may have been derived from the other.
     let has_one_size = scenario.cluster.value_bytes == workload.write_bytes;
 
@@ -157,7 +159,8 @@ pub fn is_used(scenario: &Scenario, path: &str) -> bool {
         ("network", "congestion_control") => scenario.run.on.has_host_tcp(),
         ("workload", "write_bytes") => scenario.uses_write_bytes() || has_one_size && has_values,
         ("workload", "burst_interval" | "round_robin") => scenario.peak_writes_per_second() > 0.0,
-        ("workload", "values") => writes || has_values,
+        ("workload", "values") => has_generated_values && (writes || has_values),
+        ("workload", "change") => has_generated_values && writes,
         ("workload", "writers") => {
             writes || scenario.cluster.owners == Owners::Writers || !scenario.is_stable()
         }
@@ -177,11 +180,11 @@ fn rejoins(scenario: &Scenario) -> bool {
 
 /// Whether any node joins through seed nodes.
 fn has_joins(scenario: &Scenario) -> bool {
-    let joins = |fault: &Fault| fault.restarts() || fault.kind == FaultKind::JoinStorm;
+    let joins = |fault: &PlannedFault| fault.restarts() || fault.kind == FaultKind::JoinStorm;
     scenario.cluster.boot == Boot::Join
         || scenario.workload.joins_per_second > 0.0
-        || scenario.workload.trace.iter().any(|step| step.joins)
-        || scenario.faults.iter().any(joins)
+        || !scenario.plan.joins.is_empty()
+        || scenario.plan.faults.iter().any(joins)
 }
 
 #[cfg(test)]

@@ -107,6 +107,18 @@ impl Scenario {
         fixed_sizes.chain(common).max_by_key(|(_, bytes)| *bytes)
     }
 
+    /// When the last `[[write]]` entry or write of a trace happens, from the start of the measured phase.
+    pub(crate) fn last_timed_write(&self) -> Option<Duration> {
+        let Some(trace) = self.traced_workload() else { return self.writes.last().map(|write| write.at) };
+        trace.outline.nodes.iter().filter_map(|node| node.last_write_at).max()?.checked_sub(trace.warm_up)
+    }
+
+    /// The most bytes that one node writes at once in a `[[write]]` entry or a trace.
+    pub(crate) fn largest_burst_bytes(&self) -> usize {
+        let traced = self.traced_workload().map_or(0, |trace| trace.outline.largest_burst_bytes);
+        self.writes.iter().map(|burst| burst.all_bytes(self)).fold(traced, usize::max)
+    }
+
     /// The total count and size of the `[[write]]` entries.
     pub fn fixed_writes(&self) -> WriteTotals {
         let mut count = 0;

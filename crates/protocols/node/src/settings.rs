@@ -327,6 +327,7 @@ impl Settings for NodeSettings {
             gossip_interval: self.gossip_interval,
             election_lease: (self.election == Election::Majority).then_some(self.election_lease),
             has_consensus: true,
+            has_deletes: true,
             preloads_write_history: true,
             shares_state_memory: true,
             // A node's clock may run up to twice as fast, and expiry times are rounded to whole seconds.

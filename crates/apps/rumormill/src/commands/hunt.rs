@@ -312,6 +312,11 @@ fn parse_fault_kinds(names: &[String]) -> Result<Vec<FaultKind>, Error> {
 fn conditions(args: &HuntArgs, registry: &Registry) -> Result<ScenarioBuilder, Error> {
     let hint = "`hunt` chooses each run's duration; use `--budget` to limit the whole search";
     reject_option("--duration", args.scenario.duration, hint)?;
+    reject_option(
+        "--trace",
+        args.scenario.trace.as_ref(),
+        "`hunt` chooses its own cluster sizes and faults",
+    )?;
 
     let mut builder = new_builder(registry);
     builder.set("name=smallest-fault")?;

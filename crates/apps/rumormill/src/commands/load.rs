@@ -6,7 +6,7 @@ use rumormill_load::{LoadTest, STATE_KEYS, with_defaults};
 use rumormill_node::SyncStrategy;
 use rumormill_protocol::{ParseNumberError, parse_number};
 use rumormill_results::Summary;
-use rumormill_scenario::{Matrix, ScenarioBuilder};
+use rumormill_scenario::{Matrix, ScenarioBuilder, Trace};
 use rumormill_sweep::{Destination, counted};
 
 use crate::{
@@ -96,6 +96,10 @@ pub(crate) fn run(args: &LoadArgs, registry: &Registry) -> Result<u8, Error> {
     options.junit.check()?;
 
     let mut builder = args.cases.builder("load", registry)?;
+    if builder.trace().is_some_and(Trace::is_workload) {
+        return Err(Error::input("`load` chooses its own rates and cannot replay the writes of a trace")
+            .hint("keep only the membership events, or use `rumormill run`"));
+    }
     cases::require_real_time("`load`", &mut builder)?;
     let defaulted_keys: Vec<_> = STATE_KEYS
         .into_iter()

@@ -8,12 +8,13 @@ use std::{
 use clap::Args;
 use humantime::format_duration;
 use rumormill_harness::{Error, Registry};
+use rumormill_input::{read_trace, read_values};
 use rumormill_node::SyncStrategy;
 use rumormill_protocol::parse_bytes_per_second;
 use rumormill_scenario::{RUMORMILL, ScenarioBuilder, presets};
 use rumormill_sweep::files::{read_scenario, read_text, read_text_inside, result::SCENARIO};
 
-use super::{lists, value_file, values::time};
+use super::{lists, values::time};
 use crate::{backends::programs, terminal::output};
 
 /// The base scenario, before any overrides.
@@ -76,6 +77,19 @@ pub(crate) struct ScenarioOptions {
     /// directory with one value per file. Sets `workload.values`.
     #[arg(long, value_name = "json|random|FILE")]
     pub(crate) values: Option<PathBuf>,
+
+    /// Replay recorded writes, crashes, leaves and joins
+    ///
+    /// Pass JSON Lines or CSV with the columns time, node, event, key, and value or bytes, optionally compressed
+    /// with gzip or zstd. See docs/guide/traces.md. Sets `workload.trace`.
+    #[arg(long, value_name = "FILE")]
+    pub(crate) trace: Option<PathBuf>,
+
+    /// Fraction of a value that each write changes, such as 5% [default: 100%]
+    ///
+    /// Sets `workload.change`.
+    #[arg(long, hide_short_help = true, value_name = "PERCENT", allow_negative_numbers = true)]
+    pub(crate) change: Option<String>,
     /// Size of each generated value, such as 1kB
     ///
     /// Sets `cluster.value_bytes` and `workload.write_bytes`.
@@ -134,12 +148,18 @@ impl ScenarioOptions {
         }
     }
 
-    /// Applies the workload, then the dedicated options, and finally each `--set` in order.
+    /// Applies the trace and the workload, then the dedicated options, and finally each `--set` in order.
     pub(crate) fn apply_with_lists(&self, builder: &mut ScenarioBuilder) -> Result<(), Error> {
         if let Some(rate) = self.rate.as_deref().filter(|rate| parse_bytes_per_second(rate).is_ok()) {
             return Err(Error::input(format!("invalid value `{rate}` for `--rate`")).hint(format!(
                 "expected writes per second; to limit bandwidth, use `--set network.rate={rate}`"
             )));
+        }
+
+        if let Some(path) = &self.trace {
+            let option = format!("--trace {}", path.display());
+            let trace = read_trace(path).map_err(|error| Error::input(format!("{option}: {error}")))?;
+            builder.set_trace(trace).map_err(|error| Error::scenario(option, error))?;
         }
 
         set_if_given(builder, "--workload", "workload.name", self.workload.as_deref())?;
@@ -220,11 +240,12 @@ impl ScenarioOptions {
                 .hint("remove it, or use `--state-size` to set the amount of data per node"));
         }
 
-        let applied = builder.set_values(value_file::read(path)?);
-        applied.map_err(|error| Error::scenario(format!("--values {}", path.display()), error))
+        let option = format!("--values {}", path.display());
+        let file = read_values(path).map_err(|error| Error::input(format!("{option}: {error}")))?;
+        builder.set_values(file).map_err(|error| Error::scenario(option, error))
     }
 
-    fn named_options(&self) -> [NamedOption; 9] {
+    fn named_options(&self) -> [NamedOption; 10] {
         let duration = self.duration.map(|duration| format_duration(duration).to_string());
         [
             NamedOption { option: "--nodes", key: "cluster.nodes", value: self.nodes.clone() },
@@ -247,6 +268,7 @@ impl ScenarioOptions {
                 key: "cluster.state_bytes",
                 value: self.state_size.clone(),
             },
+            NamedOption { option: "--change", key: "workload.change", value: self.change.clone() },
             NamedOption { option: "--writers", key: "workload.writers", value: self.writers.clone() },
         ]
     }

@@ -13,11 +13,12 @@ use crate::{
 };
 
 /// The options that are shorthand for a key.
-const FLAGS: [(&str, &str); 7] = [
+const FLAGS: [(&str, &str); 8] = [
     ("cluster.nodes", "--nodes"),
     ("node.sync", "--sync"),
     ("phases.measure", "--duration"),
     ("seed", "--seed"),
+    ("workload.change", "--change"),
     ("workload.values", "--values"),
     ("workload.writers", "--writers"),
     ("workload.writes_per_second", "--rate"),

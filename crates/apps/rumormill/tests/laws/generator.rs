@@ -54,6 +54,7 @@ pub(crate) const WORKLOAD: Menu<'_> = &[
     ("workload.writes_per_second", 1.0, "0, 0.5, 2, 10, 100"),
     ("workload.write_bytes", 0.2, "1, 4000"),
     ("workload.values", 1.0, ANY),
+    ("workload.change", 0.2, "0.05, 0.5"),
     ("workload.writers", 0.2, "1, '50%'"),
     ("workload.burst_interval", 0.15, "'2s'"),
     ("workload.round_robin", 0.15, "true"),

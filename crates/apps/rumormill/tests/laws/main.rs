@@ -20,4 +20,5 @@ mod runner;
 mod scenario;
 mod settings;
 mod summaries;
+mod traces;
 mod workloads;

@@ -59,24 +59,6 @@ fn round_robin_writes_are_evenly_spaced() {
 }
 
 #[test]
-fn a_trace_with_an_unknown_unit_is_rejected() {
-    let dir = dir();
-    let run = |header: &str| {
-        fs::write(dir.path().join("trace.csv"), format!("{header},node,event\n1,a,leaves\n"))
-            .expect("writable");
-        output(dir.path(), "run --on sim --set workload.trace=trace.csv --print")
-    };
-
-    for header in ["time (min)", "hours", "time_ns", "minutes_time"] {
-        assert!(error_message(&run(header)).contains(header));
-    }
-    for (header, time) in [("Time in milliseconds", "1ms,"), ("event_time", "1s,"), ("time (secs)", "1s,")] {
-        let printed = String::from_utf8(run(header).stdout).expect("text");
-        assert!(printed.contains(time), "{printed}");
-    }
-}
-
-#[test]
 fn a_fanout_above_the_number_of_neighbors_is_rejected() {
     let dir = dir();
     let run = "run --on sim --nodes 30 --duration 2s --sync digest --set node.fanout=20";

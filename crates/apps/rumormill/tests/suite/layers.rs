@@ -9,7 +9,8 @@ use std::{
 use serde::Deserialize;
 
 /// The crates of `core`. Each one can depend only on those before it.
-const CORE: [&str; 8] = ["protocol", "scenario", "net", "results", "report", "recorder", "harness", "sweep"];
+const CORE: [&str; 9] =
+    ["protocol", "scenario", "input", "net", "results", "report", "recorder", "harness", "sweep"];
 
 #[derive(Deserialize)]
 struct Metadata {

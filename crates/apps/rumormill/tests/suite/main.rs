@@ -48,6 +48,7 @@ mod support;
 mod sweep;
 mod sweep_options;
 mod sync;
+mod traces;
 mod untrusted;
 mod watch;
 mod workloads;

@@ -62,7 +62,7 @@ fn saved_scenario_runs_without_its_input_files() {
 name = "tables"
 on = "sim"
 network.matrix = "tables/latencies.csv"
-workload = { writes_per_second = 5.0, trace = "tables/churn.csv" }
+workload.writes_per_second = 5.0
 cluster.nodes = 30
 phases.measure = "10s"
 "#;
@@ -72,7 +72,6 @@ phases.measure = "10s"
     fs::create_dir_all(&tables).expect("writable");
     let write = |name: &str, text: &str| fs::write(tables.join(name), text).expect("writable");
     write("latencies.csv", "ms round trip,us,eu\nus,1,80\neu,80,1\n");
-    write("churn.csv", "2,a,joins\n4,7,leaves\n8,a,leaves\n");
     fs::write(dir.path().join("there/scenario.toml"), SCENARIO).expect("writable");
 
     let run = |scenario: &str, out: &str| -> Value {
@@ -101,7 +100,6 @@ phases.measure = "10s"
     // All nodes of the other region have a write after the one-way latency at the earliest.
     let whole_us = micros(&zone["metrics"]["convergence-max"]);
     assert!(whole_us >= 40_000, "{whole_us} µs");
-    assert_eq!([&first["details"]["joined_nodes"], &first["details"]["departed_nodes"]], [1, 2]);
 }
 
 #[test]

@@ -12,9 +12,8 @@ use rumormill_harness::{
 };
 use rumormill_local::{BoundSockets, SpareSockets};
 use rumormill_net::tls::real::{Authority, ClusterKey};
-use rumormill_protocol::Value;
 use rumormill_results::{Environment, HostEnvironment};
-use rumormill_scenario::{Scenario, ScenarioBuilder, ValueFile};
+use rumormill_scenario::{Scenario, ScenarioBuilder};
 use tracing::info;
 
 use super::{
@@ -24,6 +23,7 @@ use super::{
     running::RunningAgent,
 };
 use crate::{
+    inputs,
     location::ProcessLocation,
     message::{AgentRequest, AgentSetup, ProbePlan, Reply},
     upload::OwnExecutable,
@@ -38,9 +38,8 @@ pub(super) struct AgentServer<'a> {
     clock: AgentClock,
     hosting: &'a mut dyn NodeHost,
     replies: Sender<Reply>,
-    /// The contents of the `--values` file received so far.
-    values: Vec<Value>,
-    value_bytes: usize,
+    /// The [`inputs`] received so far.
+    inputs: Vec<u8>,
     assignment: Option<(AgentSetup, Scenario)>,
     spare_sockets: Option<SpareSockets>,
     probes: Option<ProbeThread>,
@@ -55,8 +54,7 @@ impl<'a> AgentServer<'a> {
             clock,
             hosting,
             replies,
-            values: Vec::new(),
-            value_bytes: 0,
+            inputs: Vec::new(),
             assignment: None,
             spare_sockets: None,
             probes: None,
@@ -92,8 +90,8 @@ impl<'a> AgentServer<'a> {
 
     pub(super) fn handle_request(&mut self, request: AgentRequest) {
         let handled = match request {
-            AgentRequest::Values(values) => {
-                self.add_values(values).map(|()| self.reply(Reply::ValuesReceived))
+            AgentRequest::Inputs(chunk) => {
+                self.add_inputs(&chunk).map(|()| self.reply(Reply::InputsReceived))
             }
             AgentRequest::Prepare(setup) => self.prepare(setup).map(|reply| self.reply(reply)),
             AgentRequest::Probe(plan) => self.probe(plan),
@@ -123,22 +121,19 @@ impl<'a> AgentServer<'a> {
         let _ = self.replies.send(reply);
     }
 
-    fn add_values(&mut self, values: Vec<Value>) -> anyhow::Result<()> {
-        self.value_bytes += values.iter().map(|value| value.len()).sum::<usize>();
-        let fits = self.value_bytes <= ValueFile::BYTES_MAX
-            && self.values.len() + values.len() <= ValueFile::COUNT_MAX;
-        ensure!(fits, "the values sent by the coordinator exceed the size limit");
-        self.values.extend(values);
+    fn add_inputs(&mut self, chunk: &[u8]) -> anyhow::Result<()> {
+        ensure!(
+            self.inputs.len() + chunk.len() <= inputs::BYTES_MAX,
+            "the coordinator's files are too large"
+        );
+        self.inputs.extend(chunk);
         Ok(())
     }
 
     fn prepare(&mut self, setup: AgentSetup) -> anyhow::Result<Reply> {
         let mut builder = ScenarioBuilder::new(self.hosting.protocols().clone());
         builder.overlay(&setup.scenario)?;
-        if let Some(named) = builder.values().file() {
-            let file = ValueFile::new(named.sha256().to_owned(), std::mem::take(&mut self.values));
-            builder.register_value_file(file.context("the coordinator did not send the scenario's values")?);
-        }
+        inputs::apply(&std::mem::take(&mut self.inputs), &mut builder)?;
         let scenario = builder.finish()?;
 
         if let Err(rejection) = self.hosting.check(&setup, &scenario) {

@@ -11,8 +11,8 @@ use std::{
 
 use rumormill_harness::{Capabilities, Cluster, ClusterError, RemoteCluster};
 use rumormill_net::tls::real;
-use rumormill_protocol::{Time, Value};
-use rumormill_scenario::{Clock, ValueFile};
+use rumormill_protocol::Time;
+use rumormill_scenario::Clock;
 use tracing::info;
 
 use super::{
@@ -34,8 +34,8 @@ const LATENCY_MARGIN: Duration = Duration::from_millis(200);
 /// Extra margin per node, because all nodes get their first commands at once.
 const LATENCY_MARGIN_PER_NODE: Duration = Duration::from_micros(50);
 
-/// Values are sent in chunks of about this size, so that a slow connection doesn't time out.
-const VALUES_REQUEST_BYTES: usize = 1 << 20;
+/// Inputs are sent in chunks of this size, so that a slow connection doesn't time out.
+const INPUTS_REQUEST_BYTES: usize = 1 << 20;
 
 impl FleetCluster {
     /// Starts the agents and their nodes, which stay idle until they receive commands. `notify` receives
@@ -90,7 +90,7 @@ impl FleetCluster {
             wait_policy,
         };
 
-        fleet.send_values(spec.values.file().and_then(ValueFile::content).unwrap_or_default())?;
+        fleet.send_inputs(&spec.inputs)?;
         if let Some(listeners) = fleet.prepare(spec)? {
             fleet.check_reachability(&listeners, spec.host.as_ref().and_then(|host| host.ports))?;
         }
@@ -126,20 +126,12 @@ impl FleetCluster {
         self.agents.iter().map(read).collect()
     }
 
-    /// Sends the contents of the `--values` file to every agent.
-    fn send_values(&self, values: &[Value]) -> Result<(), ClusterError> {
-        let mut first = 0;
-        let mut bytes = 0;
-        for (end, value) in (1..).zip(values) {
-            bytes += value.len();
-            if bytes >= VALUES_REQUEST_BYTES || end == values.len() {
-                let replies = self.request(|_, _| AgentRequest::Values(values[first..end].to_vec()))?;
-                if let Some(index) = replies.iter().position(|reply| !matches!(reply, Reply::ValuesReceived))
-                {
-                    return Err(invalid_reply(&self.agents[index]));
-                }
-                first = end;
-                bytes = 0;
+    /// Sends the user's files to every agent.
+    fn send_inputs(&self, inputs: &[u8]) -> Result<(), ClusterError> {
+        for chunk in inputs.chunks(INPUTS_REQUEST_BYTES) {
+            let replies = self.request(|_, _| AgentRequest::Inputs(chunk.to_vec()))?;
+            if let Some(index) = replies.iter().position(|reply| !matches!(reply, Reply::InputsReceived)) {
+                return Err(invalid_reply(&self.agents[index]));
             }
         }
         Ok(())

@@ -21,8 +21,7 @@ use rumormill_harness::{
 use rumormill_local::BoundSockets;
 use rumormill_node::NodeSettings;
 use rumormill_protocol::{Command, Dot, Event, NodeId, Status, Time};
-use rumormill_scenario::Clock;
-use rumormill_scenario::{Protocols, RUMORMILL, Scenario, ScenarioBuilder};
+use rumormill_scenario::{Clock, Protocols, RUMORMILL, Scenario, ScenarioBuilder};
 
 /// Longer than any step takes, even on a busy machine.
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -191,7 +190,7 @@ fn ended(agent: Agent) -> Result<(), AgentError> {
 
 fn launch(agents: Vec<AgentPipe>) -> Result<FleetCluster, ClusterError> {
     let spec = FleetSpec {
-        values: rumormill_scenario::Values::Random,
+        inputs: Vec::new(),
         version: VERSION.into(),
         protocol: "rumormill".into(),
         scenario: scenario(),

@@ -64,6 +64,7 @@ impl BootedCluster<'_> {
 /// Removes writes and proposals, and extends the measured phase to cover the crash round.
 fn without_workload(scenario: &Scenario) -> Scenario {
     let mut quiet = Scenario { writes: Vec::new(), stages: Vec::new(), ..scenario.clone() };
+    quiet.workload.trace = None;
     quiet.workload.writes_per_second = 0.0;
     quiet.workload.proposals_per_second = 0.0;
     quiet.phases.measure +=

@@ -87,12 +87,12 @@ impl StepGenerator for FixedWriteGenerator {
 
         let shared = self.keys.draw_shared(&mut self.random);
         let key = shared.unwrap_or_else(|| burst.next_key(batch.at, self.keys.private_count)).name();
-        let value = Some(values.next(&mut self.random, batch.bytes));
+        let step = values.generate(writer, key, &mut self.random, batch.bytes);
 
         batch.count -= 1;
         if batch.count == 0 {
             self.batches.pop_front();
         }
-        Some(ScheduledStep::Write { writer, key, value })
+        Some(step)
     }
 }

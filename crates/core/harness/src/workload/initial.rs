@@ -1,11 +1,13 @@
 //! Each node's initial keys, and the synthetic write history behind a warm boot, in which the cluster starts
 //! already converged.
 
+use std::{collections::BTreeSet, sync::Arc};
+
 use rand_distr::Poisson;
 use rumormill_protocol::{
     Dot, Entry, Key, NodeId, RandomStream, RngExt, WriteMetadata, derive_seed, seeded_rng,
 };
-use rumormill_scenario::Scenario;
+use rumormill_scenario::{Scenario, TraceValue};
 
 use super::{
     key,
@@ -29,8 +31,18 @@ pub(crate) fn entries(scenario: &Scenario, writer: NodeId) -> Vec<Entry> {
         pairs.push((CONSTANT_KEY.into(), random_value(&mut random, cluster.constant_bytes)));
     }
     let source = ValueSource::new(scenario);
-    for number in 0..cluster.keys_per_node as u32 {
-        pairs.push((key(number), source.value(first + u64::from(number), &mut random, cluster.value_bytes)));
+    if let Some(trace) = scenario.traced_workload() {
+        pairs.extend(trace.initial_state(writer).iter().map(|(key, value)| match value {
+            TraceValue::Recorded(value) => (key.clone(), value.clone()),
+            TraceValue::Generated { bytes } => (key.clone(), source.value(first, &mut random, *bytes)),
+        }));
+    } else {
+        for number in 0..cluster.keys_per_node as u32 {
+            pairs.push((
+                key(number),
+                source.value(first + u64::from(number), &mut random, cluster.value_bytes),
+            ));
+        }
     }
 
     let entry = |(counter, (key, value))| Entry {
@@ -42,17 +54,25 @@ pub(crate) fn entries(scenario: &Scenario, writer: NodeId) -> Vec<Entry> {
     (1..).zip(pairs).map(entry).collect()
 }
 
-/// The names of the keys in [`entries`].
-pub(crate) fn initial_keys(scenario: &Scenario) -> impl Iterator<Item = Key> {
+/// The names of the keys in each node's [`entries`], by node ID.
+pub(crate) fn initial_keys(scenario: &Scenario) -> Vec<Arc<BTreeSet<Key>>> {
     let constant = (scenario.cluster.constant_bytes > 0).then(|| CONSTANT_KEY.into());
-    (0..scenario.cluster.keys_per_node as u32).map(key).chain(constant)
+    let generated = Arc::new((0..scenario.cluster.keys_per_node as u32).map(key).chain(constant).collect());
+
+    let keys_of = |node| match scenario.traced_workload() {
+        _ if scenario.owner_index(node).is_none() => Arc::default(),
+        Some(trace) => Arc::new(trace.initial_state(node).iter().map(|(key, _)| key.clone()).collect()),
+        None => Arc::clone(&generated),
+    };
+    (0..scenario.total_nodes() as u32).map(NodeId).map(keys_of).collect()
 }
 
 /// A node's entries in a warm boot, with counters offset by its write history.
 pub(crate) fn warm_entries(scenario: &Scenario, writer: NodeId) -> Vec<Entry> {
     let superseded = superseded_writes(scenario, writer);
     let mut entries = entries(scenario, writer);
-    for entry in entries.iter_mut().filter(|entry| &*entry.key != CONSTANT_KEY) {
+    // The constant value comes first, and was never overwritten.
+    for entry in entries.iter_mut().skip(usize::from(scenario.cluster.constant_bytes > 0)) {
         entry.dot.counter += superseded;
     }
     entries
@@ -63,8 +83,16 @@ pub(crate) fn initial_version(scenario: &Scenario, writer: NodeId) -> u64 {
     if scenario.owner_index(writer).is_none() {
         return 0;
     }
-    let cluster = &scenario.cluster;
-    cluster.keys_per_node as u64 + u64::from(cluster.constant_bytes > 0) + superseded_writes(scenario, writer)
+    writable_keys(scenario, writer) as u64
+        + u64::from(scenario.cluster.constant_bytes > 0)
+        + superseded_writes(scenario, writer)
+}
+
+/// How many keys an owner starts with, apart from the constant one.
+fn writable_keys(scenario: &Scenario, writer: NodeId) -> usize {
+    scenario
+        .traced_workload()
+        .map_or(scenario.cluster.keys_per_node, |trace| trace.initial_state(writer).len())
 }
 
 /// How many of a node's writes were superseded before a warm boot. They are visible only in its version.
@@ -72,10 +100,9 @@ pub(crate) fn initial_version(scenario: &Scenario, writer: NodeId) -> u64 {
 /// We pretend that the cluster has run for `cluster.age` at the scenario's write rate, or one write per
 /// second if that is higher. With writers chosen at random, each one's count is Poisson distributed.
 fn superseded_writes(scenario: &Scenario, writer: NodeId) -> u64 {
-    let cluster = &scenario.cluster;
     let writers = scenario.workload.writers.nodes();
     let age = scenario.assumed_age().unwrap_or_default();
-    if age.is_zero() || cluster.keys_per_node == 0 || writers.binary_search(&writer).is_err() {
+    if age.is_zero() || writable_keys(scenario, writer) == 0 || writers.binary_search(&writer).is_err() {
         return 0;
     }
 

@@ -91,12 +91,11 @@ impl StepGenerator for RandomWrites {
             if self.random.random_bool(self.delete_fraction)
                 && let Some((writer, key)) = values.deletable.take(writer, key, at, &self.keys, writers)
             {
-                return Some(ScheduledStep::Write { writer, key: key.name(), value: None });
+                return Some(values.write(writer, key.name(), None));
             }
             values.deletable.record_put(writer, key, at);
         }
 
-        let value = Some(values.next(&mut self.random, self.bytes));
-        Some(ScheduledStep::Write { writer, key: key.name(), value })
+        Some(values.generate(writer, key.name(), &mut self.random, self.bytes))
     }
 }

@@ -3,15 +3,17 @@
 use std::sync::Arc;
 
 use rand::{Rng, RngExt};
-use rumormill_protocol::{NodeId, Random, RandomStream, Value, derive_seed, seeded_rng};
+use rumormill_protocol::{Key, NodeId, Random, RandomStream, Value, derive_seed, seeded_rng};
 use rumormill_results::{Problem, Run, ValueFileStats};
 use rumormill_scenario::{Scenario, Values};
 
 use super::{
+    change::Changes,
     deletes::DeletableKeys,
     json::json,
     sample::{Sample, compression_ratio},
 };
+use crate::schedule::ScheduledStep;
 
 /// The golden ratio minus 1. Stepping around a circle by this fraction spreads points most evenly (Knuth, The
 /// Art of Computer Programming, vol. 3, section 6.4).
@@ -111,24 +113,42 @@ pub(crate) fn random_value(random: &mut Random, bytes: usize) -> Value {
 pub(crate) struct WrittenValues<'a> {
     source: ValueSource<'a>,
     next_number: u64,
+    changes: Option<Changes<'a>>,
     pub(super) deletable: DeletableKeys,
 }
 
 impl<'a> WrittenValues<'a> {
     pub(crate) fn new(scenario: &'a Scenario) -> Self {
         let next_number = scenario.owner_count() as u64 * scenario.cluster.keys_per_node as u64;
-        Self { source: ValueSource::new(scenario), next_number, deletable: DeletableKeys::default() }
+        let changes = (scenario.workload.change < 1.0).then(|| Changes::new(scenario));
+        Self { source: ValueSource::new(scenario), next_number, changes, deletable: DeletableKeys::default() }
     }
 
-    /// Returns the next value, which is `bytes` long unless it comes from a file.
-    pub(super) fn next(&mut self, random: &mut Random, bytes: usize) -> Value {
-        let value = self.source.value(self.next_number, random, bytes);
-        self.next_number += 1;
-        value
+    /// Puts a new or altered value, which is `bytes` long unless it comes from a file.
+    pub(super) fn generate(
+        &mut self,
+        writer: NodeId,
+        key: Key,
+        random: &mut Random,
+        bytes: usize,
+    ) -> ScheduledStep {
+        let new = self.source.value(self.next_number, random, bytes);
+        let altered = self.changes.as_mut().and_then(|changes| changes.alter(writer, &key, bytes));
+        self.next_number += u64::from(altered.is_none());
+        self.write(writer, key, altered.or(Some(new)))
     }
 
-    /// Describes the values file in a finished run's result, and warns if there were too few values or keys.
+    /// Puts this value, or deletes the key if there is none.
+    pub(super) fn write(&mut self, writer: NodeId, key: Key, value: Option<Value>) -> ScheduledStep {
+        if let Some(changes) = &mut self.changes {
+            changes.record(writer, &key, value.as_ref());
+        }
+        ScheduledStep::Write { writer, key, value }
+    }
+
+    /// Describes the values in a finished run's result, and warns if there were too few values or keys.
     pub(crate) fn report(&self, scenario: &Scenario, run: &mut Run) {
+        run.conditions.workload.changed_fraction = self.changes.as_ref().and_then(Changes::fraction);
         if let Some(problem) = self.deletable.problem() {
             run.verdict.add(problem);
         }

@@ -71,7 +71,7 @@ impl Collector for ChurnCollector {
         let mut discovery = CensoredHistogram::default();
         for (&node, join) in joins.all() {
             for (times, at) in [
-                (&mut propagation, generations.known_to_all_at(node)),
+                (&mut propagation, generations.join_known_at(node)),
                 (&mut discovery, join.knows.completed_at()),
             ] {
                 match at {

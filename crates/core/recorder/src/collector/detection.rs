@@ -47,7 +47,11 @@ impl Collector for DetectionCollector {
     fn observe(&mut self, at: Time, observation: &Observation<'_>, truth: &GroundTruth) {
         match *observation {
             Observation::Down(departure) if departure.kind == DepartureKind::Crash => {
-                self.record_crash(at, departure);
+                if truth.generations.unaware_observers(departure.node).next().is_some() {
+                    self.failures.record_early_crash(departure.node, at);
+                } else {
+                    self.record_crash(at, departure);
+                }
             }
             Observation::Reported { event: Event::Suspected(member), .. }
                 if !truth.generations.is_up(member, at) =>
@@ -179,7 +183,8 @@ impl DetectionCollector {
     /// Checks the final view of a member that is down.
     fn check_gone_member(&mut self, Pair { observer, member }: Pair, status: Status, truth: &GroundTruth) {
         // Some protocols forget dead members after a while.
-        let has_forgotten = status == Status::Unknown && self.failures.has_declared_dead(observer, member);
+        let has_forgotten = status == Status::Unknown
+            && (self.failures.has_declared_dead(observer, member) || self.failures.is_early(member));
         if truth.generations.is_always_up(observer)
             && status != Status::Dead
             && !has_forgotten

@@ -9,8 +9,7 @@ use super::{
     receivers::{Receiver, Receivers},
 };
 
-/// When each node was up. Initial nodes can restart any number of times, while late joiners have a single
-/// generation.
+/// When each node was up.
 #[derive(Debug)]
 pub(crate) struct Generations {
     /// Number of nodes that start with the run. Others join later.
@@ -27,7 +26,7 @@ pub(crate) struct Generations {
 struct TransientNode {
     /// The end of the first generation. `None` for a node that joins later.
     first_ended_at: Option<Time>,
-    /// Generations between the first and the latest one.
+    /// The generations before the latest one, except one that began with the run.
     middle_generations: Vec<Generation>,
     latest: Option<Generation>,
 }
@@ -36,6 +35,16 @@ impl TransientNode {
     /// All generations except the one that began with the run.
     fn later_generations(&self) -> impl Iterator<Item = &Generation> {
         self.middle_generations.iter().chain(&self.latest)
+    }
+
+    /// The generation that began with a late join.
+    fn joined(&self) -> Option<&Generation> {
+        self.later_generations().next().filter(|_| self.first_ended_at.is_none())
+    }
+
+    /// The generations that began with a restart.
+    fn restarts(&self) -> impl Iterator<Item = &Generation> {
+        self.later_generations().skip(usize::from(self.first_ended_at.is_none()))
     }
 }
 
@@ -196,6 +205,11 @@ impl Generations {
         self.latest(node).and_then(|generation| generation.informed_observers.completed_at())
     }
 
+    /// When the nodes that were up before a new node had all learned of it, unless it went down before that.
+    pub(crate) fn join_known_at(&self, node: NodeId) -> Option<Time> {
+        self.transient.get(&node)?.joined()?.informed_observers.completed_at()
+    }
+
     pub(crate) fn is_up(&self, node: NodeId, at: Time) -> bool {
         let Some(transient) = self.transient.get(&node) else { return true };
         transient.first_ended_at.is_some_and(|ended| at < ended)
@@ -223,11 +237,10 @@ impl Generations {
 
     /// When the node last restarted. `None` if it never did.
     pub(crate) fn restarted(&self, node: NodeId) -> Option<Time> {
-        let transient = self.transient.get(&node)?;
-        transient.first_ended_at.and(transient.latest.as_ref()).map(|generation| generation.at)
+        self.transient.get(&node)?.restarts().last().map(|generation| generation.at)
     }
 
-    /// When the node joined for the first time, if this was in the measured phase.
+    /// When the node last came up, unless it started with the run.
     pub(crate) fn joined_at(&self, node: NodeId) -> Option<Time> {
         let transient = self.transient.get(&node).filter(|transient| transient.first_ended_at.is_none())?;
         transient.latest.as_ref().map(|generation| generation.at)
@@ -235,13 +248,7 @@ impl Generations {
 
     /// The current generation of a node: 0 at first, plus 1 for each restart.
     pub(crate) fn generation(&self, node: NodeId) -> u32 {
-        match self.transient.get(&node) {
-            Some(transient) if transient.latest.is_some() => {
-                (transient.later_generations().count() - usize::from(transient.first_ended_at.is_none()))
-                    as u32
-            }
-            _ => 0,
-        }
+        self.transient.get(&node).map_or(0, |transient| transient.restarts().count() as u32)
     }
 
     /// Nodes that are up for only a part of the run.
@@ -256,9 +263,8 @@ impl Generations {
 
     /// All generations of all nodes, as receivers of writes.
     pub(crate) fn receivers(&self) -> Receivers {
-        let restarted = self.transient.iter().filter(|(_, transient)| transient.first_ended_at.is_some());
-        let restarted = restarted.flat_map(|(&node, transient)| {
-            transient.later_generations().map(move |generation| generation.receiver(node))
+        let restarted = self.transient.iter().flat_map(|(&node, transient)| {
+            transient.restarts().map(move |generation| generation.receiver(node))
         });
         Receivers::new(self.ids().map(|node| self.first_generation(node)), restarted.collect())
     }
@@ -267,9 +273,10 @@ impl Generations {
         let up = match self.transient.get(&node) {
             None => Time::ZERO..Receiver::NEVER,
             Some(&TransientNode { first_ended_at: Some(ended), .. }) => Time::ZERO..ended,
-            Some(TransientNode { latest: Some(generation), .. }) => return generation.receiver(node),
-            // A node that never joined.
-            Some(_) => return Receiver { node, up: Receiver::NEVER..Receiver::NEVER, caught_up: None },
+            Some(transient) => {
+                let never_joined = Receiver { node, up: Receiver::NEVER..Receiver::NEVER, caught_up: None };
+                return transient.joined().map_or(never_joined, |generation| generation.receiver(node));
+            }
         };
         Receiver { node, up, caught_up: Some(Time::ZERO) }
     }

@@ -4,7 +4,10 @@
 //! known in advance from the fault plan, so we only need one counter per writer generation rather than the
 //! holders of each key.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use rumormill_net::{StateQuery, StateReport, WriterStatus};
 use rumormill_protocol::{Dot, Key, KeyExpiry, NodeId, Time, is_multi_writer};
@@ -17,14 +20,13 @@ use crate::InitialState;
 #[derive(Debug, Default)]
 pub(crate) struct ExpectedKeys {
     expiry: KeyExpiry,
-    initial_keys: BTreeSet<Key>,
     /// By node ID.
     writers: Vec<WriterKeys>,
 }
 
 #[derive(Debug, Default)]
 struct WriterKeys {
-    has_initial_keys: bool,
+    initial_keys: Arc<BTreeSet<Key>>,
     /// How many more times the node will go down.
     remaining_stops: usize,
     /// When the node last went down.
@@ -65,17 +67,13 @@ impl ExpectedKeys {
         }
 
         for (index, (writer, &version)) in writers.iter_mut().zip(&start.initial_versions).enumerate() {
-            writer.has_initial_keys = version > 0;
+            writer.initial_keys = start.initial_keys.get(index).cloned().unwrap_or_default();
             if index < scenario.cluster.nodes && version > 0 {
                 writer.record_write(version);
             }
         }
 
-        Self {
-            expiry: scenario.node.capabilities.key_expiry,
-            initial_keys: start.initial_keys.clone(),
-            writers,
-        }
+        Self { expiry: scenario.node.capabilities.key_expiry, writers }
     }
 
     /// Records a write. Initial writes have no request, and `last_initial` is the counter of the writer's
@@ -89,7 +87,7 @@ impl ExpectedKeys {
             return self.record_delete(dot.writer, request.key.clone());
         }
 
-        let earlier = writer.required_version(&request.key, &self.initial_keys, last_initial);
+        let earlier = writer.required_version(&request.key, last_initial);
         // This write may supersede the earlier one in flight, so the earlier version only suffices if it has
         // already reached a survivor.
         if !earlier.is_some_and(|required| writer.has_survived(required)) {
@@ -187,11 +185,10 @@ impl ExpectedKeys {
             }
 
             let held = report.keys.get(&node);
-            let unwritten = self.initial_keys.iter().filter(|key| !writer.keys.contains_key(*key));
+            let unwritten = writer.initial_keys.iter().filter(|key| !writer.keys.contains_key(*key));
             for key in unwritten.chain(writer.keys.keys()) {
                 if held.is_none_or(|held| !held.contains(key)) {
-                    let required =
-                        writer.required_version(key, &self.initial_keys, truth.writes.last_initial(node));
+                    let required = writer.required_version(key, truth.writes.last_initial(node));
                     lost += u64::from(required.is_some_and(|required| writer.has_survived(required)));
                 }
             }
@@ -209,17 +206,11 @@ impl WriterKeys {
     }
 
     /// `None` if the key is deleted, or was never written.
-    fn required_version(
-        &self,
-        key: &Key,
-        initial_keys: &BTreeSet<Key>,
-        last_initial: u64,
-    ) -> Option<RequiredVersion> {
+    fn required_version(&self, key: &Key, last_initial: u64) -> Option<RequiredVersion> {
         if let Some(&required) = self.keys.get(key) {
             return required;
         }
-        let is_initial = self.has_initial_keys && initial_keys.contains(key);
-        is_initial.then_some(RequiredVersion { generation: 0, counter: last_initial })
+        self.initial_keys.contains(key).then_some(RequiredVersion { generation: 0, counter: last_initial })
     }
 
     fn has_survived(&self, required: RequiredVersion) -> bool {

@@ -56,7 +56,8 @@ impl Moments {
 /// Detects drift in the state size of always-up nodes, given the number of writes in the phase.
 pub(crate) fn of_state(traffic: &Traffic<'_>, truth: &GroundTruth, writes: u64) -> Option<Drift> {
     let scenario = traffic.scenario;
-    if scenario.owner_count() == 0 {
+    // The state of a trace is meant to change.
+    if scenario.owner_count() == 0 || scenario.traced_workload().is_some() {
         return None;
     }
 
@@ -75,7 +76,7 @@ pub(crate) fn of_state(traffic: &Traffic<'_>, truth: &GroundTruth, writes: u64) 
     let to_bytes = after.mean()?;
 
     // Each replaced value adds the difference of two random sizes.
-    let replaced = (writes as f64).min(scenario.initial_data().keys as f64);
+    let replaced = (writes as f64).min(scenario.stored_data().keys as f64);
     let error = (2.0 * replaced * file_sizes(scenario).variance()).sqrt();
     let change = (after.sum - before.sum).abs();
     (change > (CHANGE_MIN * before.sum).max(ERRORS_MIN * error))
@@ -85,7 +86,7 @@ pub(crate) fn of_state(traffic: &Traffic<'_>, truth: &GroundTruth, writes: u64) 
 /// Detects drift in wire bytes, unless faults, stages or a trace would explain it.
 pub(crate) fn of_bandwidth(traffic: &Traffic<'_>, writes: u64) -> Option<Drift> {
     let scenario = traffic.scenario;
-    if !scenario.faults.is_empty() || !scenario.stages.is_empty() || !scenario.workload.trace.is_empty() {
+    if !scenario.faults.is_empty() || !scenario.stages.is_empty() || scenario.workload.trace.is_some() {
         return None;
     }
 

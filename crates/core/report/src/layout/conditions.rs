@@ -1,8 +1,10 @@
 //! Describes the benchmark conditions. Quantities that differ between rows, zones or groups appear as ranges.
 
+use std::iter;
+
 use rumormill_protocol::units;
 use rumormill_results::{
-    Conditions, Network, Row, Summary,
+    Conditions, Network, Row, Summary, TraceStats,
     format::{bits, bytes, distinct, percent, short_number, time},
 };
 use rumormill_scenario::{Clock, REAL_FULL_STATE_NODES_MAX};
@@ -48,6 +50,10 @@ pub fn describe_clusters(clusters: &[&Conditions]) -> Vec<Fact> {
         Fact::new("workload", workload(clusters)),
         Fact::new("state", state(clusters)),
         Fact::new("values", value_files(clusters)),
+        Fact::new(
+            "trace",
+            distinct(clusters.iter().filter_map(|cluster| cluster.trace).map(trace)).join("; "),
+        ),
         Fact::new("events", faults(clusters)),
         Fact::new("settings", common_settings(clusters.iter().map(|cluster| &cluster.settings))),
         Fact::new("program", programs.join(", ")),
@@ -138,12 +144,15 @@ fn workload(clusters: &[&Conditions]) -> String {
         "json" => Some("JSON values"),
         "random" => Some("random values"),
         "file" => Some("values from a file"),
+        "trace" => Some("recorded values"),
         _ => None,
     }));
     if !kinds.is_empty() {
         let size = range(workloads.clone().filter_map(|workload| workload.write_bytes), bytes);
         parts.push(size.map(|size| size + " ").unwrap_or_default() + &kinds.join(" or "));
     }
+    let changed = range(workloads.filter_map(|workload| workload.changed_fraction), percent);
+    parts.extend(changed.map(|fraction| format!("{fraction} changed per overwrite")));
     parts.join(", ")
 }
 
@@ -200,6 +209,28 @@ fn value_files(clusters: &[&Conditions]) -> String {
         format!("{count} read, mean size {size}, compression ratio {:.1}× (zstd)", file.compression_ratio)
     });
     distinct(descriptions).join("; ")
+}
+
+fn trace(trace: TraceStats) -> String {
+    let counts = [
+        (trace.nodes, "node"),
+        (trace.keys, "key"),
+        (trace.writes, "write"),
+        (trace.membership_events, "membership event"),
+    ];
+    let counts =
+        counts.into_iter().filter_map(|(count, noun)| counted(iter::once(count), noun, &format!("{noun}s")));
+    let mut text = format!("{} in {}", Vec::from_iter(counts).join(", "), time(trace.seconds));
+
+    if trace.warm_up_seconds > 0.0 {
+        text += &format!(", the first {} as warm-up", time(trace.warm_up_seconds));
+    } else if trace.writes > 0 {
+        text += ", no warm-up";
+    }
+    if trace.is_cut_short {
+        text += ", cut short by phases.measure";
+    }
+    text
 }
 
 fn faults(clusters: &[&Conditions]) -> String {

@@ -1,8 +1,8 @@
 //! A row's benchmark conditions, as measured where possible and otherwise as configured.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::Duration};
 
-use rumormill_scenario::{BackendKind, Clock, FaultKind, Scenario};
+use rumormill_scenario::{BackendKind, Clock, FaultKind, Scenario, Trace};
 use serde::{Deserialize, Serialize};
 
 use crate::{format::distinct, redact_setting};
@@ -52,6 +52,9 @@ pub struct Conditions {
     pub network: Network,
     /// The measured workload.
     pub workload: Workload,
+    /// What `--trace` read.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub trace: Option<TraceStats>,
     /// The length of the measured phase.
     pub measured_seconds: f64,
     /// The number of nodes that joined, left or were targeted by each fault kind. A node counts once per
@@ -89,13 +92,16 @@ pub struct Workload {
     pub writes_per_second: f64,
     /// The number of nodes that write, unless all do.
     pub writers: Option<u64>,
-    /// The kind of values written: `json`, `random` or `file`.
+    /// The kind of values written: `json`, `random`, `file` or `trace`.
     pub values: String,
     /// What `--values` read. Absent for generated values.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub value_file: Option<ValueFileStats>,
     /// The mean size of a written value.
     pub write_bytes: Option<f64>,
+    /// With `--change`, the fraction of bytes in which overwrites differed from the previous value.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub changed_fraction: Option<f64>,
     /// The mean size of all values that a node owns.
     pub state_bytes_per_node: Option<f64>,
     /// How long the workload is assumed to have run before the boot, if the nodes start with a history.
@@ -115,6 +121,41 @@ pub struct ValueFileStats {
     pub compression_ratio: f64,
 }
 
+/// The whole file passed to `--trace`.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct TraceStats {
+    /// The number of nodes. One that joins again after a leave counts twice.
+    pub nodes: u64,
+    /// The number of distinct keys across all nodes.
+    pub keys: u64,
+    /// The number of writes and deletes, excluding the initial state.
+    pub writes: u64,
+    /// The number of crashes, leaves and joins.
+    pub membership_events: u64,
+    /// Its duration, rounded up.
+    pub seconds: f64,
+    /// How much of it served as the warm-up.
+    pub warm_up_seconds: f64,
+    /// Whether the measured phase ended before its last event.
+    pub is_cut_short: bool,
+}
+
+impl TraceStats {
+    fn new(trace: &Trace, measured: Duration) -> Self {
+        let outline = &trace.outline;
+        Self {
+            nodes: outline.nodes.len() as u64,
+            keys: outline.stored.keys as u64,
+            writes: outline.writes,
+            membership_events: outline.nodes.iter().map(|node| node.membership.len() as u64).sum(),
+            seconds: trace.duration().as_secs_f64(),
+            warm_up_seconds: trace.warm_up.as_secs_f64(),
+            is_cut_short: outline.last_event_at >= Some(trace.warm_up + measured),
+        }
+    }
+}
+
 impl Conditions {
     /// Describes a run that has yet to happen.
     pub fn planned(scenario: &Scenario) -> Self {
@@ -125,6 +166,7 @@ impl Conditions {
         let warm_up_writes = workload.writes_per_second * phases.warm_up.as_secs_f64();
         let writes = scenario.random_write_count() - warm_up_writes + scenario.fixed_writes().count as f64;
         let writers = scenario.workload.writers.nodes().len();
+        let is_recorded = scenario.traced_workload().is_some_and(|trace| trace.outline.has_recorded_values);
         let has_own_size = scenario.random_write_count() > 0.0 && scenario.workload.values.file().is_none();
 
         let mut conditions = Self {
@@ -137,12 +179,14 @@ impl Conditions {
             workload: Workload {
                 writes_per_second: writes / phases.measure.as_secs_f64(),
                 writers: (writers < cluster.nodes).then_some(writers as u64),
-                values: scenario.workload.values.name().to_owned(),
+                values: if is_recorded { "trace" } else { workload.values.name() }.to_owned(),
                 value_file: None,
+                changed_fraction: None,
                 write_bytes: has_own_size.then_some(workload.write_bytes as f64),
-                state_bytes_per_node: Some(scenario.initial_data().bytes as f64 / cluster.nodes as f64),
+                state_bytes_per_node: Some(scenario.stored_data().bytes as f64 / cluster.nodes as f64),
                 age_seconds: scenario.assumed_age().map(|age| age.as_secs_f64()),
             },
+            trace: workload.trace.as_ref().map(|trace| TraceStats::new(trace, phases.measure)),
             measured_seconds: phases.measure.as_secs_f64(),
             ..Self::default()
         };

@@ -1,7 +1,7 @@
 //! Turns the merged layers into a [`Scenario`], filling in the defaults that depend on other keys.
 
 use crate::{
-    Clock, Fault, Scenario, ScenarioBuilder, ScenarioError, ScenarioKey, protocols::PRESET, rules,
+    Clock, Fault, Scenario, ScenarioBuilder, ScenarioError, ScenarioKey, Trace, protocols::PRESET, rules,
     settings::network::SIMULATED_LATENCY, workload::rate,
 };
 
@@ -17,6 +17,7 @@ impl ScenarioBuilder {
         scenario.writes.sort_by_key(|write| write.at);
         scenario.faults.iter_mut().for_each(Fault::resolve);
         self.apply_dependent_defaults(&mut scenario);
+        self.resolve_trace(&mut scenario)?;
 
         let protocol = self.protocols.find(&scenario.protocol)?;
         scenario.node = protocol.settings(&scenario.node.explicit)?;
@@ -28,7 +29,8 @@ impl ScenarioBuilder {
         scenario.resolve_rate(self.get(rate::KEY))?;
         scenario.resolve_stages()?;
         if scenario.phases.measure.is_zero() {
-            scenario.phases.measure = scenario.auto_window();
+            let traced = self.trace().map(Trace::duration).unwrap_or_default();
+            scenario.phases.measure = scenario.auto_window().max(traced);
         }
         scenario.resolve_zones()?;
 
@@ -58,7 +60,7 @@ impl ScenarioBuilder {
             workload.writes_per_second = 0.0;
         }
         let has_churn =
-            workload.joins_per_second + workload.leaves_per_second > 0.0 || !workload.trace.is_empty();
+            workload.joins_per_second + workload.leaves_per_second > 0.0 || workload.trace.is_some();
         if is_unset("phases.crash_rounds") && (has_churn || !scenario.faults.is_empty()) {
             scenario.phases.crash_rounds = 0;
         }

@@ -2,13 +2,12 @@
 
 use std::time::Duration;
 
-use crate::Scenario;
 use expect_test::{expect, expect_file};
 use rumormill_node::NodeSettings;
 use rumormill_protocol::Settings;
 
 use super::*;
-use crate::{Direction, FaultKind, NodeSelector, RestartAddress, presets, testing};
+use crate::{Direction, FaultKind, NodeSelector, RestartAddress, Scenario, presets, testing};
 
 fn node(scenario: &Scenario) -> NodeSettings {
     scenario.node.get().cloned().expect("our own node")
@@ -61,7 +60,11 @@ fn the_list_of_keys_equals_the_keys_of_a_printed_scenario() {
     builder
         .overlay("stage = [{duration = \"30s\", writes_per_second = 1, ramp = true}]")
         .expect("a valid stage");
-    builder.set_value(trace::KEY, "1,a,joins\n".into()).expect("a valid trace");
+    let writes = std::sync::Arc::new(|| Box::new(std::iter::empty()) as _);
+    builder.set("cluster.nodes=100").expect("a size");
+    builder
+        .set_trace(Trace::new("0".repeat(64), crate::TraceOutline::default(), writes))
+        .expect("a valid trace");
     builder.set("clock=real").expect("a clock");
     builder.set("on=sim").expect("a backend");
     let scenario = builder.finish().expect("a valid scenario");

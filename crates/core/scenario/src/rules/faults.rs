@@ -8,10 +8,8 @@ use rumormill_protocol::NodeId;
 use super::conflict;
 use crate::{
     Fault, FaultKind, FaultSettings, Phases, PlannedFault, RecurrenceTiming, Scenario, ScenarioError,
+    limits::FAULTS_MAX, trace,
 };
-
-/// The maximum number of faults in a scenario.
-const FAULTS_MAX: usize = 10_000;
 
 /// Limit on rekeyed nodes, because each one changes connectivity across the whole cluster.
 const REKEYED_MAX: usize = 1_000;
@@ -52,23 +50,50 @@ fn check_outages(faults: &[Fault], nodes: usize) -> Result<(), ScenarioError> {
     for fault in faults.iter().filter(|fault| fault.kind.stops_nodes()) {
         let count = down_at_once(fault, nodes).min(nodes) as i64;
         for outage in outages(fault) {
-            changes.push((outage.start, count));
-            changes.push((outage.end.saturating_add(fault.over), -count));
+            changes.push((outage.start, -count));
+            changes.push((outage.end.saturating_add(fault.over), count));
         }
     }
-    // A node that comes back at the moment the others stop has nobody to get its state from.
-    changes.sort_unstable_by_key(|&(at, change)| (at, -change));
 
-    let mut down = 0;
-    for (at, change) in changes {
-        down += change;
-        if down >= nodes as i64 {
-            let problem = format!("stops all {nodes} nodes at once at {}", format_duration(at));
-            let hint = format!("stop at most {} at a time, so that one node stays up", nodes - 1);
-            return conflict("fault.nodes", problem, &hint);
-        }
+    let Some(at) = first_total_outage(nodes, changes) else { return Ok(()) };
+    let problem = format!("stops all {nodes} nodes at once at {}", format_duration(at));
+    conflict(
+        "fault.nodes",
+        problem,
+        &format!("stop at most {} at a time, so that one node stays up", nodes - 1),
+    )
+}
+
+/// Checks that some node is always up, counting the events of a trace.
+fn check_trace_outages(scenario: &Scenario) -> Result<(), ScenarioError> {
+    if scenario.workload.trace.is_none() {
+        return Ok(());
     }
-    Ok(())
+
+    let lead_time = scenario.phases.fault_lead_time;
+    let mut changes = Vec::from_iter(scenario.plan.joins.iter().map(|&(at, _)| (lead_time + at, 1)));
+    changes.extend(scenario.plan.leaves.iter().map(|&(at, _)| (lead_time + at, -1)));
+    for fault in scenario.plan.faults.iter().filter(|fault| fault.kind.stops_nodes()) {
+        let nodes = fault.nodes.len() as i64;
+        changes.push((fault.at, -nodes));
+        changes.extend(fault.end().map(|end| (end, nodes)));
+    }
+
+    let Some(at) = first_total_outage(scenario.cluster.nodes, changes) else { return Ok(()) };
+    let problem = format!("leaves no node up {} into the run", format_duration(at));
+    conflict(trace::KEY, problem, "add nodes that stay up with `--nodes`")
+}
+
+/// When no node is up for the first time, given the changes in their number.
+fn first_total_outage(nodes: usize, mut changes: Vec<(Duration, i64)>) -> Option<Duration> {
+    // Stops sort first. A node that comes back as the others stop has nobody to get its state from.
+    changes.sort_unstable();
+
+    let mut up = nodes as i64;
+    changes.into_iter().find_map(|(at, change)| {
+        up += change;
+        (up <= 0).then_some(at)
+    })
 }
 
 fn fault_lead_time(phases: &Phases) -> Result<(), ScenarioError> {
@@ -231,6 +256,7 @@ fn recurrence(fault: &Fault, nodes: usize) -> Result<(), ScenarioError> {
 /// Checks rules that depend on the selected nodes.
 pub(super) fn check_planned(scenario: &Scenario) -> Result<(), ScenarioError> {
     writers(scenario)?;
+    check_trace_outages(scenario)?;
 
     for fault in &scenario.plan.faults {
         if fault.kind.suspends_nodes() {
@@ -254,6 +280,10 @@ pub(super) fn check_planned(scenario: &Scenario) -> Result<(), ScenarioError> {
 fn writers(scenario: &Scenario) -> Result<(), ScenarioError> {
     for write in &scenario.writes {
         let Some(node) = write.node else { continue };
+        if scenario.plan.leaves.iter().any(|&(at, leaver)| leaver == node && at <= write.at) {
+            let problem = format!("is {}, which has left by then in the trace", node.0);
+            return conflict("write.node", problem, "choose another node, or schedule the write earlier");
+        }
         for stop in &scenario.plan.faults {
             if stop.is_down(node, scenario.phases.fault_lead_time + write.at) {
                 let at = format_duration(write.at);

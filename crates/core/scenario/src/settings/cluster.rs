@@ -12,11 +12,9 @@ use smart_default::SmartDefault;
 
 use crate::{
     Seeds,
-    limits::{NODES_MAX, WRITE_BYTES_MAX},
+    limits::{KEYS_PER_NODE_MAX, NODES_MAX, WRITE_BYTES_MAX},
 };
 
-/// The highest value of `cluster.keys_per_node`.
-pub(crate) const KEYS_PER_NODE_MAX: usize = 65_536;
 /// 365.25 days.
 const YEAR: u64 = 8_766 * HOUR;
 /// Small enough for every stateful protocol, even after Base64 encoding.

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use smart_default::SmartDefault;
 
 use crate::{
-    ChurnEvent, Values, Writers,
+    Values, Writers,
     limits::WRITE_BYTES_MAX,
     trace::Trace,
     workload::{named::NamedWorkload, rate::WriteRate},
@@ -49,6 +49,11 @@ pub struct WorkloadSettings {
     #[default(128)]
     #[serde(with = "Integer::<1, WRITE_BYTES_MAX>")]
     pub write_bytes: usize,
+    /// Fraction of a key's previous value that a write changes, always in the same place. JSON keeps its
+    /// structure and field names. At 100%, each write is an unrelated value.
+    #[default(1.0)]
+    #[serde(with = "Fraction")]
+    pub change: f64,
     /// Interval between write bursts, or 0 for a steady rate. Each burst takes the first fifth of its
     /// interval, up to 1 s. The interval is adjusted to divide each phase evenly.
     #[serde(with = "Span::<0, DAY>")]
@@ -83,11 +88,10 @@ pub struct WorkloadSettings {
     /// Rate at which nodes leave gracefully.
     #[serde(with = "Number::<0, 1_000>")]
     pub leaves_per_second: f64,
-    /// Churn trace with three columns: time, node, and `joins` or `leaves`. Times are in seconds from the
-    /// start of the measured phase, unless a header such as `time (ms)` names `ms` or `us`. A node whose
-    /// first event is a leave belongs to the initial cluster, and one that rejoins counts as a new node.
-    #[serde(with = "As::<Trace>", skip_serializing_if = "Vec::is_empty")]
-    pub trace: Vec<ChurnEvent>,
+    /// Recording of writes, crashes, leaves and joins to replay. `--trace FILE` reads it and records its hash
+    /// here. You must then pass the same file whenever you run the scenario.
+    #[serde(with = "As::<Trace>")]
+    pub trace: Option<Trace>,
 }
 
 choices! {

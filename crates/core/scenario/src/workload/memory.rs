@@ -1,6 +1,7 @@
 //! Estimates the memory that the nodes' keys and values occupy.
 
 use crate::{Boot, Scenario};
+use std::collections::BTreeSet;
 
 /// Memory per key on top of its value. All nodes in a process share the initial state.
 const KEY_BYTES: f64 = 200.0;
@@ -18,7 +19,7 @@ const TRANSFER_COPIES: f64 = 5.0;
 impl Scenario {
     /// The peak memory of the initial state and its copies in one process, in bytes.
     pub fn state_memory_bytes(&self) -> f64 {
-        let data = self.initial_data();
+        let data = self.stored_data();
         let value_copies = if self.empty_starts() > 0 { TRANSFER_COPIES } else { 1.0 };
         let key_bytes = KEY_BYTES + self.index_copies() * COPIED_KEY_BYTES;
         data.bytes as f64 * value_copies + data.keys as f64 * key_bytes
@@ -45,8 +46,8 @@ impl Scenario {
     /// How many nodes have to fetch the whole state, because they join or restart.
     fn empty_starts(&self) -> usize {
         let warm_nodes = if self.cluster.boot == Boot::Warm { self.cluster.nodes } else { 0 };
-        let restarts = self.faults.iter().filter(|fault| fault.restarts());
-        let restarted: usize = restarts.map(|fault| fault.nodes.count(self.cluster.nodes)).sum();
-        self.total_nodes().saturating_sub(warm_nodes) + restarted
+        let restarts = self.plan.faults.iter().filter(|fault| fault.restarts());
+        let restarted: BTreeSet<_> = restarts.flat_map(|fault| &fault.nodes).collect();
+        self.total_nodes().saturating_sub(warm_nodes) + restarted.len()
     }
 }

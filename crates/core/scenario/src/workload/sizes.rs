@@ -1,10 +1,11 @@
 //! Derives value and state sizes from each other, and checks them against protocol limits.
 
 use rumormill_protocol::{MAX_VALUE_BYTES, ProtocolCapabilities, units};
+use serde::{Deserialize, Serialize};
 use toml::{Table, Value};
 
 use super::values;
-use crate::{Scenario, ScenarioBuilder, ScenarioError, paths, settings::cluster::KEYS_PER_NODE_MAX};
+use crate::{Scenario, ScenarioBuilder, ScenarioError, limits::KEYS_PER_NODE_MAX, paths, trace};
 
 pub(crate) const VALUE_BYTES: &str = "cluster.value_bytes";
 pub(crate) const WRITE_BYTES: &str = "workload.write_bytes";
@@ -95,6 +96,10 @@ impl ScenarioBuilder {
 
     /// Fills in the derived sizes and validates them.
     pub(crate) fn complete_sizes(&self, scenario: &mut Scenario) -> Result<(), ScenarioError> {
+        if scenario.traced_workload().is_some() {
+            return self.reject_long_values(scenario);
+        }
+
         let value_bytes = self.size(VALUE_BYTES);
         let write_bytes = self.size(WRITE_BYTES);
         let mean_bytes = if let Some(file) = scenario.workload.values.file() {
@@ -138,16 +143,15 @@ impl ScenarioBuilder {
         };
 
         let limit = format!("{protocol} accepts at most {most} bytes{cause}");
-        Err(match scenario.workload.values.file() {
-            Some(_) => {
-                let problem = format!("contains values of up to {bytes} bytes, but {limit}");
-                ScenarioError::conflict(
-                    key,
-                    problem,
-                    "remove the oversized values, or split them into records with `jq -c '.NAME[]' FILE`",
-                )
+        let contains = format!("contains values of up to {bytes} bytes, but {limit}");
+        Err(match key {
+            trace::KEY => ScenarioError::conflict(key, contains, "remove the oversized values"),
+            values::KEY => {
+                let hint =
+                    "remove the oversized values, or split them into records with `jq -c '.NAME[]' FILE`";
+                ScenarioError::conflict(key, contains, hint)
             }
-            None => ScenarioError::conflict(
+            _ => ScenarioError::conflict(
                 key,
                 format!("is {bytes}, but {limit}"),
                 &format!("set it to {most} or less"),
@@ -201,9 +205,9 @@ fn keys(state_bytes: usize, constant_bytes: usize, mean_bytes: f64) -> Result<us
     Err(ScenarioError::conflict(STATE_BYTES, format!("is {state_bytes}, {problem}"), hint))
 }
 
-/// The total initial state across all nodes, including those that join later.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct InitialData {
+/// The total state across all nodes, including those that join later.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StoredData {
     /// The number of keys.
     pub keys: usize,
     /// The total value size. For a values file, this is estimated from the mean.
@@ -211,16 +215,23 @@ pub struct InitialData {
 }
 
 impl Scenario {
-    /// Returns the size of the initial state, which is zero for protocols that treat writes as events.
-    pub fn initial_data(&self) -> InitialData {
+    /// The size of the initial state, or the peak of a trace's. Zero for protocols that treat writes as events.
+    pub fn stored_data(&self) -> StoredData {
+        if let Some(trace) = self.traced_workload().filter(|_| self.owner_count() > 0) {
+            return trace.outline.stored;
+        }
+
         let cluster = &self.cluster;
         let keys = cluster.keys_per_node + usize::from(cluster.constant_bytes > 0);
         let bytes = cluster.keys_per_node * cluster.value_bytes + cluster.constant_bytes;
-        InitialData { keys: self.owner_count() * keys, bytes: self.owner_count() * bytes }
+        StoredData { keys: self.owner_count() * keys, bytes: self.owner_count() * bytes }
     }
 
     /// The largest value size and the key that determines it: `(key, bytes)` unless values come from a file.
     pub(crate) fn longest_value(&self, key: &'static str, bytes: usize) -> (&'static str, usize) {
+        if let Some(trace) = self.traced_workload() {
+            return (trace::KEY, trace.outline.longest_value_bytes);
+        }
         self.workload.values.file().map_or((key, bytes), |file| (values::KEY, file.longest_bytes()))
     }
 }

@@ -62,9 +62,7 @@ impl Values {
     /// If the scenario refers to a values file that wasn't provided.
     pub fn require_content(&self) -> Result<(), ScenarioError> {
         let Some(file) = self.file().filter(|file| file.content.is_none()) else { return Ok(()) };
-        let problem = format!("requires a file with SHA-256 hash {}", file.sha256);
-        let hint = "pass that file with `--values`, since scenarios don't store its path or contents";
-        Err(ScenarioError::conflict(KEY, problem, hint))
+        Err(missing_file_error(KEY, &file.sha256, "--values"))
     }
 }
 
@@ -139,9 +137,7 @@ impl ValueFile {
     }
 
     fn is_valid(&self) -> bool {
-        const SHA256_HEX_DIGITS: usize = 64;
-        self.sha256.len() == SHA256_HEX_DIGITS
-            && self.sha256.bytes().all(|digit| digit.is_ascii_hexdigit())
+        is_sha256(&self.sha256)
             && (1..=Self::COUNT_MAX).contains(&self.count)
             && (self.count..=Self::BYTES_MAX).contains(&self.bytes)
             && (1..=Self::VALUE_BYTES_MAX).contains(&self.longest_bytes)
@@ -160,12 +156,7 @@ impl ScenarioBuilder {
     /// If an earlier layer requires a file with a different hash.
     pub fn set_values(&mut self, file: ValueFile) -> Result<(), ScenarioError> {
         if let Some(named) = self.values().file().filter(|named| named.sha256 != file.sha256) {
-            let problem = format!(
-                "requires a file with SHA-256 hash {}, but the given file has hash {}",
-                named.sha256, file.sha256
-            );
-            let hint = "pass the original file, or remove `workload.values` from the scenario";
-            return Err(ScenarioError::conflict(KEY, problem, hint));
+            return Err(other_file_error(KEY, &named.sha256, &file.sha256));
         }
 
         self.set_value(KEY, Values::write(Values::File(file.clone())))?;
@@ -181,4 +172,24 @@ impl ScenarioBuilder {
             _ => values,
         }
     }
+}
+
+pub(crate) fn is_sha256(text: &str) -> bool {
+    const HEX_DIGITS: usize = 64;
+    text.len() == HEX_DIGITS && text.bytes().all(|digit| digit.is_ascii_hexdigit())
+}
+
+pub(crate) fn missing_file_error(key: &str, sha256: &str, option: &str) -> ScenarioError {
+    let hint = format!("pass that file with `{option}`, since scenarios don't store its path or contents");
+    ScenarioError::conflict(key, format!("requires a file with SHA-256 hash {sha256}"), &hint)
+}
+
+pub(crate) fn other_file_error(key: &str, required: &str, given: &str) -> ScenarioError {
+    let problem =
+        format!("requires a file with SHA-256 hash {required}, but the given file has hash {given}");
+    ScenarioError::conflict(
+        key,
+        problem,
+        &format!("pass the original file, or remove `{key}` from the scenario"),
+    )
 }

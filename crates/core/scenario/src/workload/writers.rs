@@ -69,7 +69,11 @@ impl Scenario {
         }
 
         let mut writers: Vec<_> = (0..nodes as u32).map(NodeId).collect();
-        if count < nodes {
+        if self.traced_workload().is_some() {
+            let active =
+                self.traced_nodes().filter(|(id, node)| id.index() < nodes && node.last_write_at.is_some());
+            writers = active.map(|(id, _)| id).collect();
+        } else if count < nodes {
             let mut random = seeded_rng(derive_seed(self.run.seed, RandomStream::Writers, None));
             writers = writers.partial_shuffle(&mut random, count).0.to_vec();
             writers.sort_unstable();

@@ -14,9 +14,12 @@ const NEVER: Time = Time(u64::MAX);
 #[derive(Debug, Default)]
 pub(super) struct Failures {
     crashes: BTreeMap<NodeId, Crash>,
+    /// Crashes of nodes whose join or restart was still spreading. Some observers have nothing to detect, so these
+    /// have no latency, but they can be missed.
+    early_crashes: BTreeMap<NodeId, Crash>,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Crash {
     at: Time,
     suspected_at: Option<Time>,
@@ -28,8 +31,15 @@ struct Crash {
 
 impl Failures {
     pub(super) fn record_crash(&mut self, node: NodeId, at: Time) {
-        let crash = Crash { at, suspected_at: None, declared_dead_at: Vec::new(), is_missed: false };
-        self.crashes.entry(node).or_insert(crash);
+        self.crashes.entry(node).or_insert(Crash { at, ..Crash::default() });
+    }
+
+    pub(super) fn record_early_crash(&mut self, node: NodeId, at: Time) {
+        self.early_crashes.insert(node, Crash { at, ..Crash::default() });
+    }
+
+    pub(super) fn is_early(&self, member: NodeId) -> bool {
+        self.early_crashes.contains_key(&member)
     }
 
     pub(super) fn record_suspicion(&mut self, at: Time, member: NodeId) {
@@ -58,7 +68,7 @@ impl Failures {
     /// Marks a crash as missed because an observer does not consider the node dead at the end. Returns the
     /// time of the crash, or `None` if the node did not crash.
     pub(super) fn mark_missed(&mut self, member: NodeId) -> Option<Time> {
-        let crash = self.crashes.get_mut(&member)?;
+        let crash = self.crashes.get_mut(&member).or(self.early_crashes.get_mut(&member))?;
         crash.is_missed = true;
         Some(crash.at)
     }
@@ -156,8 +166,8 @@ impl Failures {
         run.set_distribution(metric::FIRST_DEAD, first_dead);
         run.set_distribution(metric::DETECTION, all_dead);
         run.set_distribution(metric::DETECTION_PER_OBSERVER, pairs);
-        run.metrics
-            .set(metric::UNDETECTED, self.crashes.values().filter(|crash| crash.is_missed).count() as u64);
+        let all = self.crashes.values().chain(self.early_crashes.values());
+        run.metrics.set(metric::UNDETECTED, all.filter(|crash| crash.is_missed).count() as u64);
     }
 }
 

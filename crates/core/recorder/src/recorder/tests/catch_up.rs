@@ -17,7 +17,7 @@ fn write(recorder: &mut Recorder, at: u64, dot: Dot, receivers: &[u32]) {
 
 /// Records `(time, sender, receiver, wire bytes)` packets, collected in one batch at the end of the run.
 fn send(recorder: &mut Recorder, packets: &[(u64, u32, u32, u64)]) {
-    let log = std::sync::Arc::new(PacketLog::new(recorder.truth.generations.nodes()));
+    let log = Arc::new(PacketLog::new(recorder.truth.generations.nodes()));
     log.watch(&recorder.nodes_catching_up());
     for &(at, from, to, bytes) in packets {
         let uplink = Uplink::new(NetworkConfig::default(), NodeId(from), 0).with_log(log.clone());

@@ -10,7 +10,8 @@ use serde::{
 };
 use serde_json::{Deserializer, value::RawValue};
 
-use super::value_file::ValuesError;
+use super::ValuesError;
+use crate::json::compact;
 
 /// How deep to search for the array of records. Each level parses its part of the document again.
 const DEPTH_MAX: usize = 8;
@@ -71,23 +72,6 @@ fn is_nested(text: &str) -> bool {
         .filter(|line| line.starts_with([' ', '\t']) && !line.trim_start().starts_with(char::is_numeric))
         .count();
     !text.starts_with([' ', '\t']) && indented * 2 > lines(text).count()
-}
-
-/// Removes the whitespace between tokens. Reserializing would also change key order, numbers and escapes.
-fn compact(json: &str) -> String {
-    let mut compacted = String::with_capacity(json.len());
-    let mut in_string = false;
-    let mut is_escaped = false;
-    for character in json.chars() {
-        if character == '"' && !is_escaped {
-            in_string = !in_string;
-        }
-        is_escaped = character == '\\' && !is_escaped;
-        if in_string || !character.is_ascii_whitespace() {
-            compacted.push(character);
-        }
-    }
-    compacted
 }
 
 /// Returns the elements of the array that makes up most of a compact document.

@@ -1,21 +1,23 @@
 //! Loads the file or directory passed to `--values`.
 
+mod records;
+
 use std::{
     fs::{self, File},
     io::{self, Read},
     path::Path,
 };
 
-use flate2::read::MultiGzDecoder;
 use ring::digest::{Context, SHA256};
-use rumormill_harness::Error;
 use rumormill_protocol::{Value, units};
 use rumormill_scenario::ValueFile;
 
-use super::records;
+use crate::file::{decompress, hex};
 
+/// Why values can't be read.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum ValuesError {
+#[allow(missing_docs, reason = "the messages describe the variants")]
+pub enum ValuesError {
     #[error(
         "failed to read the values: {0}\n\
          hint: expected `json`, `random`, a JSON or text file, or a directory with one value per file"
@@ -72,34 +74,24 @@ pub(super) enum ValuesError {
 ///
 /// # Errors
 /// If the path is unreadable or ambiguous, has no values, or exceeds the limits of [`ValueFile`].
-pub(crate) fn read(path: &Path) -> Result<ValueFile, Error> {
-    let file = if path.is_dir() { read_directory(path) } else { read_file(path) };
-    file.map_err(|error| Error::input(format!("--values {}: {error}", path.display())))
+pub fn read_values(path: &Path) -> Result<ValueFile, ValuesError> {
+    if path.is_dir() { read_directory(path) } else { read_file(path) }
 }
 
-/// Detects the format from the content, because a pipe has no extension. The hash matches `sha256sum`.
+/// The hash matches `sha256sum`.
 fn read_file(path: &Path) -> Result<ValueFile, ValuesError> {
     let bytes = read_up_to(File::open(path)?, ValueFile::BYTES_MAX)?;
     let mut hash = Context::new(&SHA256);
     hash.update(&bytes);
 
-    let text = decode(decompress(bytes)?).ok_or(ValuesError::Binary)?;
-    finish(hash, records::split(text.trim_start_matches('\u{feff}'))?)
-}
-
-fn decompress(bytes: Vec<u8>) -> Result<Vec<u8>, ValuesError> {
-    let plain = match bytes[..] {
-        [0x1f, 0x8b, ..] => read_up_to(MultiGzDecoder::new(&bytes[..]), ValueFile::BYTES_MAX),
-        // The output of `pzstd` starts with a skippable frame.
-        [0x28, 0xb5, 0x2f, 0xfd, ..] | [0x50..=0x5f, 0x2a, 0x4d, 0x18, ..] => {
-            read_up_to(zstd::Decoder::new(&bytes[..])?, ValueFile::BYTES_MAX)
-        }
-        _ => Ok(bytes),
-    };
-    plain.map_err(|error| match error {
+    let plain = read_up_to(decompress(&bytes[..])?, ValueFile::BYTES_MAX).map_err(|error| match error {
         ValuesError::Unreadable(cause) => ValuesError::Corrupt(cause),
         other => other,
-    })
+    })?;
+    drop(bytes);
+
+    let text = decode(plain).ok_or(ValuesError::Binary)?;
+    finish(hash, records::split(text.trim_start_matches('\u{feff}'))?)
 }
 
 /// Decodes UTF-8, or UTF-16 with a byte order mark as PowerShell writes it. Returns `None` for binary data.
@@ -158,8 +150,7 @@ fn finish(hash: Context, values: Vec<Value>) -> Result<ValueFile, ValuesError> {
         _ if values.iter().any(|value| value.len() > ValueFile::VALUE_BYTES_MAX) => ValuesError::LongValue,
         _ => ValuesError::TooLarge,
     };
-    let digits = hash.finish().as_ref().iter().map(|byte| format!("{byte:02x}")).collect();
-    ValueFile::new(digits, values).ok_or(rejection)
+    ValueFile::new(hex(hash), values).ok_or(rejection)
 }
 
 fn is_hidden(path: &Path) -> bool {

@@ -1,0 +1,168 @@
+//! The same load gives the same result as a scenario and as a trace, and a cluster survives any valid trace.
+
+use std::{fs, path::Path, thread};
+
+use proptest::{collection::vec, prelude::*};
+use rumormill_protocol::{RngExt, seeded_rng};
+use serde_json::{Value, json};
+
+use crate::{
+    generator::{ANY, NETWORK, NODE, scenarios},
+    program::{Outcome, metric, run, run_command},
+    runner::check,
+    scenario::{Scenario, seconds},
+};
+
+const NODES: usize = 12;
+
+/// Replays `text`. The file outlives the test, so that a failure can be reproduced.
+fn replay(scenario: &Scenario, text: &str) -> Result<Outcome, TestCaseError> {
+    let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join(thread::current().name().expect("a test"));
+    fs::write(&path, text)?;
+    let option = format!("--trace={}", path.display());
+    println!("{option}");
+    run_command(scenario, &["run", &option])
+}
+
+fn json_lines(rows: &[Value]) -> String {
+    rows.iter().map(|row| format!("{row}\n")).collect()
+}
+
+fn csv(rows: &[Value]) -> String {
+    let columns = ["time", "node", "event", "key", "bytes"];
+    let lines =
+        rows.iter().map(|row| columns.map(|name| row.get(name).map(Value::to_string).unwrap_or_default()));
+    lines.fold(columns.join(","), |text, cells| text + "\n" + &cells.join(","))
+}
+
+fn initial_state(keys: usize) -> Vec<Value> {
+    let rows = (0..NODES * keys)
+        .map(|row| json!({"node": row / keys, "key": format!("k{}", row % keys), "bytes": 128}));
+    rows.collect()
+}
+
+#[test]
+fn the_same_load_gives_the_same_result_however_it_is_described() {
+    let faults = "[{ at = '3s', kind = 'crash', nodes = [9] }], [{ at = '1s', kind = 'restart', nodes = [8], for = '4s' }]";
+    let menu = [
+        ("fault", 0.7, faults),
+        ("cluster.boot", 0.3, "'join'"),
+        ("workload.values", 1.0, ANY),
+        ("workload.change", 0.3, "0.05"),
+    ];
+    let fixed = "cluster.nodes = 12; cluster.keys_per_node = 1; cluster.age = '0s'
+        phases.warm_up = '2s'; phases.measure = '8s'";
+    let writes = vec((0..8_000, 0..8, prop_oneof![Just(128), 1..3_000]), 1..30);
+    let scenarios = (scenarios(fixed, &[NODE, NETWORK, &menu]), writes).prop_map(|(scenario, mut writes)| {
+        // Simultaneous `[[write]]` entries would add keys.
+        writes.sort_unstable();
+        writes.dedup_by_key(|(at, ..)| *at);
+        let tables = writes
+            .iter()
+            .map(|(at, node, bytes)| format!("{{ at = '{at}ms', node = {node}, bytes = {bytes} }},"));
+        scenario.with(&format!("write = [{}]", String::from_iter(tables)))
+    });
+
+    check("trace", 6, scenarios, |scenario| {
+        let expected = run(scenario)?.fingerprint();
+        let rows = export(scenario);
+        for text in [json_lines(&rows), csv(&rows)] {
+            let replayed = replay(&scenario.with("fault = []; write = []"), &text);
+            let replayed = replayed.map_err(|error| TestCaseError::fail(error.to_string()))?;
+            let mut differences = &expected ^ &replayed.fingerprint();
+            // Only generated workloads are expected to be steady.
+            differences.remove("drift");
+            prop_assert!(differences.is_empty(), "the trace gives another result: {differences:?}");
+        }
+        Ok(())
+    });
+}
+
+/// Converts the writes and faults of a scenario in which each node has one key.
+fn export(scenario: &Scenario) -> Vec<Value> {
+    let time = |entry: &toml::Value| seconds(&scenario.0["phases.warm_up"]) + seconds(&entry["at"]);
+    let mut rows = initial_state(1);
+    for fault in scenario.faults() {
+        let node = &fault["nodes"][0];
+        rows.push(json!({"time": time(fault), "node": node, "event": "crash"}));
+        rows.extend(
+            fault
+                .get("for")
+                .map(|down| json!({"time": time(fault) + seconds(down), "node": node, "event": "join"})),
+        );
+    }
+    for write in scenario.0["write"].as_array().expect("a list") {
+        rows.push(json!({"time": time(write), "node": write["node"], "key": "k0", "bytes": write["bytes"]}));
+    }
+
+    rows.sort_by_key(|row| row["time"].as_f64().map(f64::to_bits));
+    rows
+}
+
+#[test]
+fn a_trace_of_uniform_writes_costs_as_much_as_their_rate() {
+    let fixed =
+        "cluster.nodes = 12; cluster.age = '0s'; workload.writes_per_second = 50; workload.round_robin = true
+        phases.warm_up = '10s'; phases.measure = '40s'";
+    let menu =
+        [("node.sync", 1.0, ANY), ("workload.values", 1.0, ANY), ("cluster.keys_per_node", 1.0, "2, 40")];
+
+    check("traced-rate", 4, scenarios(fixed, &[&menu]), |scenario| {
+        let keys = scenario.number("cluster.keys_per_node").expect("a count") as usize;
+        let mut random = seeded_rng(scenario.number("seed").expect("a seed") as u64);
+        let mut rows = initial_state(keys);
+        for write in 0..2_500 {
+            let key = format!("k{}", random.random_range(0..keys));
+            rows.push(json!({"time": write as f64 / 50.0, "node": write % NODES, "key": key, "bytes": 128}));
+        }
+
+        let outcomes = [run(scenario)?, replay(scenario, &json_lines(&rows))?];
+        let [expected, replayed] =
+            outcomes.map(|outcome| metric(&outcome.row(), "bandwidth").expect("traffic"));
+        prop_assert!((replayed / expected - 1.0).abs() < 0.1, "{replayed} B/s instead of {expected} B/s");
+        Ok(())
+    });
+}
+
+#[test]
+fn a_cluster_recovers_from_any_sequence_of_events() {
+    let scenarios = scenarios("phases.cool_down = '5m'", &[&[("node.sync", 1.0, ANY)], NETWORK]);
+    check("traced-events", 8, scenarios, |scenario| {
+        let rows = random_events(scenario.number("seed").expect("a seed") as u64);
+        let outcome = replay(scenario, &json_lines(&rows))?;
+        let row = outcome.row();
+
+        prop_assert_eq!(outcome.exit_code, 0, "{}", outcome.stdout);
+        for name in ["diverged", "lost-keys", "undelivered", "undetected"] {
+            prop_assert_eq!(metric(&row, name), Some(0.0), "{}", name);
+        }
+        let writes = rows.iter().filter(|row| row["event"] == "write").count();
+        let accounted: f64 = ["writes", "unissued-writes"].iter().filter_map(|name| metric(&row, name)).sum();
+        prop_assert_eq!(accounted, writes as f64);
+        Ok(())
+    });
+}
+
+/// Half of the initial nodes and a few new ones write, crash, leave and join, often at the same time.
+fn random_events(seed: u64) -> Vec<Value> {
+    let mut random = seeded_rng(seed);
+    let mut rows = initial_state(2);
+    let mut is_up = Vec::from_iter((0..NODES + 3).map(|node| node < NODES));
+    let mut time = 0.0;
+
+    for _ in 0..80 {
+        time += [0.0, 0.0, 0.1, 2.0][random.random_range(0..4)];
+        let node = random.random_range(NODES / 2..is_up.len());
+        let event = match random.random_range(0..10) {
+            _ if !is_up[node] => "join",
+            0 | 1 => "crash",
+            2 => "leave",
+            _ => "write",
+        };
+        is_up[node] = matches!(event, "join" | "write");
+
+        let key = (event == "write").then(|| format!("k{}", random.random_range(0..4)));
+        rows.push(json!({"time": time, "node": node, "event": event, "key": key, "value": key}));
+    }
+    rows
+}

@@ -1,0 +1,111 @@
+//! `--trace` and `--change`.
+
+use std::fs;
+
+use tempfile::TempDir;
+
+use crate::support::{
+    REPOSITORY, assert_snapshot, command, error_message, measure, normalized_stdout, number, output, result,
+};
+
+/// A directory with a CSV file named `trace`. Semicolons separate the rows.
+fn with_trace(rows: &str) -> TempDir {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let text = format!("time,node,event,key,value,bytes;{rows}").replace(';', "\n");
+    fs::write(dir.path().join("trace"), text).expect("writable");
+    dir
+}
+
+#[test]
+fn inserts_grow_the_state_and_supersede_nothing() {
+    let rows = (0..400).map(|write| format!("{}ms,n{},,@{},,100;", 50 * write, write % 4, write / 4));
+    let dir = with_trace(&String::from_iter(rows));
+    let run = |options: &str| {
+        measure(dir.path(), &format!("run --on sim --sync delta --trace trace {options}")).remove(0)
+    };
+
+    // Each node adds 500 B/s, so its mean state is that at the middle of the measured phase.
+    for (options, writes, state_bytes) in [
+        ("", 400.0, 5_000.0),
+        ("--duration 10s", 200.0, 2_500.0),
+        ("--set phases.warm_up=10s", 200.0, 7_500.0),
+        ("--nodes 8", 400.0, 2_500.0),
+    ] {
+        let metrics = &run(options)["metrics"];
+        assert_eq!([number(&metrics["writes"]), number(&metrics["superseded"])], [writes, 0.0], "{options}");
+        assert!((number(&metrics["state"]) / state_bytes - 1.0).abs() < 0.02, "{options}: {metrics}");
+    }
+}
+
+#[test]
+fn membership_events_alone_keep_the_writes_of_the_scenario() {
+    let dir = with_trace("1,a,crash;2,b,leave;3,c,join;4,b,join;5,c,crash;6,c,join");
+    let run = &measure(dir.path(), "run --on sim --trace trace --nodes 10 --rate 4 --duration 10s")[0];
+
+    assert_eq!(number(&run["metrics"]["offered"]), 4.0);
+    assert_eq!(
+        run["conditions"]["faults"],
+        serde_json::json!({"crash": 1, "restart": 1, "leave": 1, "join": 2})
+    );
+}
+
+#[test]
+fn a_result_reveals_nothing_of_its_trace_and_needs_it_to_run_again() {
+    let dir = with_trace(",secret,,secret,secret;1,a,,k,v;3,secret,,secret,secret");
+    let run = |arguments: &str, out: &str| {
+        normalized_stdout(&mut command(dir.path(), &format!("run {arguments} --trace trace -q -o {out}")), 0);
+        result(&dir.path().join(out))
+    };
+
+    let first = run("--on sim", "first");
+    assert!(!first.to_string().contains("secret"));
+    assert_eq!(run("first/scenario.toml", "again")["event_hash"], first["event_hash"]);
+    assert!(error_message(&output(dir.path(), "run first/scenario.toml")).contains("--trace"));
+
+    fs::copy(format!("{REPOSITORY}/examples/trace.jsonl"), dir.path().join("trace")).expect("writable");
+    assert!(error_message(&output(dir.path(), "run first/scenario.toml --trace trace")).contains("SHA-256"));
+}
+
+#[test]
+fn agents_start_with_the_initial_state() {
+    let dir = with_trace(",a,,x,,1000;,b,,y,0123456789");
+    output(dir.path(), "run --processes 2 --trace trace --duration 1s -q -o out");
+
+    let metrics = &result(&dir.path().join("out"))["metrics"];
+    assert_eq!([number(&metrics["state"]), number(&metrics["lost-keys"])], [505.0, 0.0]);
+}
+
+#[test]
+fn settings_that_contradict_a_trace_are_rejected() {
+    let writes = "1,a,,k,v;2,b,,k,v;3,c,crash;4,a,delete,k";
+    let mut errors = String::new();
+    for (rows, arguments) in [
+        (writes, "run --nodes 2"),
+        (writes, "run --rate 5"),
+        (writes, "run --set phases.warm_up=4s"),
+        (writes, "run --set phases.warm_up=5s"),
+        (writes, "run --protocol foca"),
+        (writes, "run --set fault=[{at='1s',kind='crash',nodes=[0]}]"),
+        (writes, "run --set fault=[{at='1s',kind='crash',nodes=1}]"),
+        (writes, "load"),
+        (writes, "hunt"),
+        ("1,a,,k,,70000", "run --nodes 2"),
+        ("2days,a,,k,v", "run --nodes 2"),
+        ("1,a,crash;2,b,leave", "run"),
+        ("9,a,crash", "run --nodes 5 --duration 5s"),
+    ] {
+        let message = error_message(&output(with_trace(rows).path(), &format!("{arguments} --trace trace")));
+        errors += &format!("{rows}\n$ rumormill {arguments}\n{message}\n");
+    }
+    assert_snapshot("errors-traces", &errors);
+}
+
+#[test]
+fn the_conditions_give_the_fraction_that_really_changed() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let runs = measure(dir.path(), "run --on sim --nodes 5 --duration 3s --value-size 200B --change 5%,95%");
+    let [small, large] = [0, 1].map(|run| number(&runs[run]["conditions"]["workload"]["changed_fraction"]));
+
+    assert_eq!(small, 0.05);
+    assert!((0.4..0.8).contains(&large), "field names and punctuation stay: {large}");
+}

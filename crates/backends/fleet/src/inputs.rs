@@ -1,0 +1,31 @@
+//! Carries the content of `--values` and `--trace` to the agents, which need it to build the initial state.
+
+use anyhow::Context;
+use rumormill_protocol::Value;
+use rumormill_scenario::{Scenario, ScenarioBuilder, Trace, ValueFile};
+
+/// The most that valid files can amount to, including the encoding's overhead.
+pub(crate) const BYTES_MAX: usize = 2 * ValueFile::BYTES_MAX;
+
+/// Returns nothing if the scenario uses no file.
+pub(crate) fn encode(scenario: &Scenario) -> Vec<u8> {
+    match (scenario.workload.values.file().and_then(ValueFile::content), &scenario.workload.trace) {
+        (None, None) => Vec::new(),
+        inputs => postcard::to_stdvec(&inputs).expect("all lengths are known"),
+    }
+}
+
+/// Supplies the files that the builder's scenario refers to.
+pub(crate) fn apply(encoded: &[u8], builder: &mut ScenarioBuilder) -> anyhow::Result<()> {
+    let (values, trace): (Option<Vec<Value>>, Option<Trace>) =
+        if encoded.is_empty() { (None, None) } else { postcard::from_bytes(encoded)? };
+
+    if let Some(named) = builder.values().file() {
+        let file = ValueFile::new(named.sha256().to_owned(), values.unwrap_or_default());
+        builder.register_value_file(file.context("the coordinator did not send the scenario's values")?);
+    }
+    if let Some(trace) = trace {
+        builder.set_trace(trace)?;
+    }
+    Ok(())
+}

@@ -1,0 +1,12 @@
+//! Reads the files that users pass to `--values` and `--trace`.
+//!
+//! Formats are detected from the content, because a pipe has no extension. A file may come from a stranger, so
+//! everything that it can fill is bounded.
+
+mod file;
+mod json;
+mod trace;
+mod values;
+
+pub use trace::{TraceError, read_trace};
+pub use values::{ValuesError, read_values};

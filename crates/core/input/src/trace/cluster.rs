@@ -1,0 +1,207 @@
+//! Follows the nodes and keys of a trace, to check that each event is possible.
+
+use std::{collections::HashMap, time::Duration};
+
+use rumormill_protocol::{Key, SHARED_KEY_PREFIX};
+use rumormill_scenario::{
+    MembershipChange, TraceNode, TraceOutline, TraceValue, TraceWrite, ValueFile,
+    limits::{FAULTS_MAX, KEYS_PER_NODE_MAX, NODES_MAX, STATE_BYTES_MAX},
+};
+
+use super::{
+    BadRow, check_limit,
+    event::{Event, EventTime, Operation},
+};
+
+/// A run holds each write in memory until it has spread.
+const WRITES_IN_A_SECOND_MAX: usize = 1_000_000;
+
+/// The harness changes the membership before it issues simultaneous writes. This delay keeps a node's events
+/// in the order of the file.
+const TIE_BREAK: Duration = Duration::from_micros(1);
+
+#[derive(Default)]
+pub(super) struct TracedCluster {
+    pub(super) outline: TraceOutline,
+    nodes: HashMap<String, NodeState>,
+    first_time: Option<EventTime>,
+    /// The latest time in the file, without tie breaks.
+    latest: Duration,
+    writes_this_second: usize,
+    membership_events: usize,
+    /// The size of all current values.
+    value_bytes: usize,
+    /// The size of what stays in memory: all key names, and the recorded initial values.
+    retained_bytes: usize,
+}
+
+struct NodeState {
+    /// Its position in the outline.
+    index: usize,
+    /// Why it is down, if it is.
+    stopped_by: Option<MembershipChange>,
+    keys: HashMap<Key, KeyState>,
+    /// The size of its latest simultaneous writes.
+    burst_bytes: usize,
+}
+
+struct KeyState {
+    number: u32,
+    /// 0 if the key is deleted.
+    value_bytes: usize,
+}
+
+impl TracedCluster {
+    /// Adds an event to the outline. Returns it if it is a write that has to be replayed.
+    pub(super) fn apply(&mut self, event: Event) -> Result<Option<TraceWrite>, BadRow> {
+        let Event { time, node: name, operation } = event;
+        let is_initial = self.first_time.is_none() && matches!(operation, Operation::Write(_, Some(_)));
+        match time {
+            Some(time) => self.advance(time)?,
+            None if is_initial => {}
+            None => return Err(BadRow::new("the row has no time", "only writes at the start may omit it")),
+        }
+
+        let mut node =
+            self.take_node(&name, matches!(operation, Operation::Membership(MembershipChange::Join)))?;
+        let write = match operation {
+            Operation::Write(key, value) => self.write(&mut node, key, value)?,
+            Operation::Membership(change) => {
+                self.change_membership(&mut node, change)?;
+                None
+            }
+        };
+        self.nodes.insert(name, node);
+        Ok(write)
+    }
+
+    fn advance(&mut self, time: EventTime) -> Result<(), BadRow> {
+        let offset = match (*self.first_time.get_or_insert(time), time) {
+            (EventTime::Offset(_), EventTime::Offset(offset)) => Some(offset),
+            (EventTime::Timestamp(first), EventTime::Timestamp(now)) => now.checked_sub(first),
+            _ => return Err(BadRow::new("offsets and timestamps are mixed", "use one of them throughout")),
+        };
+        let Some(offset) = offset.filter(|offset| *offset >= self.latest) else {
+            return Err(BadRow::new("time runs backwards", "sort the rows by time"));
+        };
+        check_limit(offset.as_secs() as usize, u32::MAX as usize, "seconds")?;
+
+        if offset.as_secs() > self.latest.as_secs() {
+            self.writes_this_second = 0;
+        }
+        self.latest = offset;
+        self.outline.last_event_at = self.outline.last_event_at.max(Some(offset));
+        Ok(())
+    }
+
+    /// Takes out or creates the node with this name, which must be down if it `joins`, and otherwise up.
+    fn take_node(&mut self, name: &str, joins: bool) -> Result<NodeState, BadRow> {
+        if let Some(node) = self.nodes.remove(name) {
+            match (node.stopped_by, joins) {
+                (None, true) => {
+                    return Err(BadRow::new(
+                        format!("node {name:?} is already up"),
+                        "add a crash or leave first",
+                    ));
+                }
+                (Some(_), false) => {
+                    return Err(BadRow::new(format!("node {name:?} is down"), "add a join first"));
+                }
+                (Some(MembershipChange::Leave), true) => {}
+                _ => return Ok(node),
+            }
+        }
+
+        let index = self.outline.nodes.len();
+        check_limit(index + 1, NODES_MAX, "nodes")?;
+        self.outline.nodes.push(TraceNode::default());
+        if !joins {
+            self.outline.initial_nodes.push(index);
+        }
+        Ok(NodeState { index, stopped_by: None, keys: HashMap::new(), burst_bytes: 0 })
+    }
+
+    fn change_membership(&mut self, node: &mut NodeState, change: MembershipChange) -> Result<(), BadRow> {
+        let outlined = &mut self.outline.nodes[node.index];
+        let at = self.outline.last_event_at.get_or_insert_default();
+        if outlined.last_write_at.max(outlined.membership.last().map(|&(at, _)| at)) == Some(*at) {
+            *at += TIE_BREAK;
+        }
+
+        outlined.membership.push((*at, change));
+        node.stopped_by = (change != MembershipChange::Join).then_some(change);
+        self.membership_events += 1;
+        check_limit(self.membership_events, FAULTS_MAX, "crashes, leaves and joins")
+    }
+
+    fn write(
+        &mut self,
+        node: &mut NodeState,
+        key: String,
+        value: Option<TraceValue>,
+    ) -> Result<Option<TraceWrite>, BadRow> {
+        // Every key belongs to its node, so replace this prefix with a character that no other key has.
+        let key =
+            Key::from(key.strip_prefix(SHARED_KEY_PREFIX).map(|rest| format!("\x7f{rest}")).unwrap_or(key));
+        let key_number = self.store(node, &key, value.as_ref())?;
+
+        let outline = &mut self.outline;
+        let Some(at) = outline.last_event_at else {
+            outline.nodes[node.index].initial_state.extend(value.map(|value| (key, value)));
+            return Ok(None);
+        };
+
+        self.writes_this_second += 1;
+        check_limit(self.writes_this_second, WRITES_IN_A_SECOND_MAX, "writes in one second")?;
+        outline.peak_writes_per_second = outline.peak_writes_per_second.max(self.writes_this_second);
+        outline.writes += 1;
+        outline.has_deletes |= value.is_none();
+
+        let bytes = value.as_ref().map_or(0, TraceValue::bytes);
+        let is_simultaneous = outline.nodes[node.index].last_write_at.replace(at) == Some(at);
+        node.burst_bytes = if is_simultaneous { node.burst_bytes + bytes } else { bytes };
+        outline.largest_burst_bytes = outline.largest_burst_bytes.max(node.burst_bytes);
+        outline.written_bytes += bytes as u64;
+        Ok(Some(TraceWrite { at, node: node.index, key, key_number, value }))
+    }
+
+    /// Tracks the size of the state, and returns the key's number.
+    fn store(&mut self, node: &mut NodeState, key: &Key, value: Option<&TraceValue>) -> Result<u32, BadRow> {
+        let outline = &mut self.outline;
+        let number = node.keys.len() as u32;
+        let state = node.keys.entry(key.clone()).or_insert_with(|| {
+            outline.stored.keys += 1;
+            self.retained_bytes += key.len();
+            KeyState { number, value_bytes: 0 }
+        });
+
+        let is_initial = self.first_time.is_none();
+        match value {
+            None if state.value_bytes == 0 => {
+                return Err(BadRow::new(
+                    "the deleted key doesn't exist",
+                    "add it to the node's initial state",
+                ));
+            }
+            Some(_) if is_initial && state.value_bytes > 0 => {
+                return Err(BadRow::new("the key already has an initial value", "give this write a time"));
+            }
+            Some(TraceValue::Recorded(value)) if is_initial => self.retained_bytes += value.len(),
+            Some(TraceValue::Generated { .. }) => outline.has_generated_values = true,
+            _ => {}
+        }
+
+        let bytes = value.map_or(0, TraceValue::bytes);
+        self.value_bytes = self.value_bytes - state.value_bytes + bytes;
+        state.value_bytes = bytes;
+        outline.stored.bytes = outline.stored.bytes.max(self.value_bytes);
+        outline.longest_value_bytes = outline.longest_value_bytes.max(bytes);
+        outline.has_recorded_values |= matches!(value, Some(TraceValue::Recorded(_)));
+
+        check_limit(state.number as usize + 1, KEYS_PER_NODE_MAX, "keys on one node")?;
+        check_limit(outline.stored.keys, ValueFile::COUNT_MAX, "keys")?;
+        check_limit(self.value_bytes, STATE_BYTES_MAX, "bytes of state")?;
+        check_limit(self.retained_bytes, ValueFile::BYTES_MAX, "bytes of key names and initial values")?;
+        Ok(state.number)
+    }
+}

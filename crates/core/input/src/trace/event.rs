@@ -1,0 +1,115 @@
+//! Parses the cells of one row.
+
+use std::time::Duration;
+
+use rumormill_protocol::MAX_KEY_BYTES;
+use rumormill_scenario::{MembershipChange, TraceValue, ValueFile, shortened};
+use time::{OffsetDateTime, format_description::well_known::Rfc3339};
+
+use super::{BadRow, check_limit, rows::Row};
+
+/// Numbers from here on are Unix timestamps, starting in September 2001.
+const TIMESTAMP_MIN: f64 = 1e9;
+/// The same moment in milliseconds.
+const MILLISECOND_TIMESTAMP_MIN: f64 = 1e12;
+
+pub(super) struct Event {
+    /// `None` for the initial state.
+    pub(super) time: Option<EventTime>,
+    pub(super) node: String,
+    pub(super) operation: Operation,
+}
+
+#[derive(Clone, Copy)]
+pub(super) enum EventTime {
+    Offset(Duration),
+    /// Since the Unix epoch.
+    Timestamp(Duration),
+}
+
+pub(super) enum Operation {
+    /// A key and its new value, or `None` to delete it.
+    Write(String, Option<TraceValue>),
+    Membership(MembershipChange),
+}
+
+impl Event {
+    pub(super) fn parse(row: Row) -> Result<Self, BadRow> {
+        let time = if row.time.0.is_empty() { None } else { Some(time(&row.time.0)?) };
+        let node = name("node", row.node.0)?;
+        let key = row.key.0;
+
+        let operation = match (row.event.0.as_str(), value(&row.value.0, &row.bytes.0)?) {
+            ("" | "write", None) => {
+                return Err(BadRow::new("the write has no value", "set `value` or `bytes`"));
+            }
+            ("" | "write", value) | ("delete", value @ None) => Operation::Write(name("key", key)?, value),
+            ("crash", None) if key.is_empty() => Operation::Membership(MembershipChange::Crash),
+            ("leave", None) if key.is_empty() => Operation::Membership(MembershipChange::Leave),
+            ("join", None) if key.is_empty() => Operation::Membership(MembershipChange::Join),
+            (event @ ("delete" | "crash" | "leave" | "join"), value) => {
+                let cell = if value.is_some() { "value" } else { "key" };
+                return Err(BadRow::new(format!("a {event} can't have a {cell}"), "leave it out"));
+            }
+            (event, _) => {
+                let problem = format!("unknown event {:?}", shortened(event));
+                return Err(BadRow::new(problem, "expected write, delete, crash, leave or join"));
+            }
+        };
+        Ok(Self { time, node, operation })
+    }
+}
+
+fn name(column: &str, text: String) -> Result<String, BadRow> {
+    if text.is_empty() || text.len() > MAX_KEY_BYTES || text.contains(char::is_control) {
+        return Err(invalid(column, &text, "expected 1 to 256 bytes without control characters"));
+    }
+    Ok(text)
+}
+
+fn value(text: &str, bytes: &str) -> Result<Option<TraceValue>, BadRow> {
+    let value = match (text, bytes) {
+        ("", "") => return Ok(None),
+        (_, "") => TraceValue::Recorded(text.as_bytes().into()),
+        // pandas writes integers as floats if a column has gaps.
+        ("", _) => match bytes.strip_suffix(".0").unwrap_or(bytes).parse() {
+            Ok(bytes @ 1..) => TraceValue::Generated { bytes },
+            _ => return Err(invalid("bytes", bytes, "expected a positive integer")),
+        },
+        _ => return Err(BadRow::new("both `value` and `bytes` are set", "remove one of them")),
+    };
+    check_limit(value.bytes(), ValueFile::VALUE_BYTES_MAX, "bytes in one value")?;
+    Ok(Some(value))
+}
+
+fn time(text: &str) -> Result<EventTime, BadRow> {
+    let time = match text.parse::<f64>() {
+        Ok(MILLISECOND_TIMESTAMP_MIN..) => {
+            return Err(invalid("time", text, "convert Unix timestamps to seconds"));
+        }
+        Ok(TIMESTAMP_MIN..) => exact_seconds(text).map(EventTime::Timestamp),
+        Ok(_) => seconds(text).map(EventTime::Offset),
+        Err(_) => match OffsetDateTime::parse(text, &Rfc3339) {
+            Ok(date) => (date - OffsetDateTime::UNIX_EPOCH).try_into().ok().map(EventTime::Timestamp),
+            Err(_) => humantime::parse_duration(text).ok().map(EventTime::Offset),
+        },
+    };
+    let hint = "expected seconds, a duration such as 90s, or a timestamp such as 2026-01-31T12:00:00Z";
+    time.ok_or_else(|| invalid("time", text, hint))
+}
+
+fn seconds(text: &str) -> Option<Duration> {
+    Duration::try_from_secs_f64(text.parse().ok()?).ok()
+}
+
+/// Parses the fraction separately, because an `f64` rounds a Unix timestamp to about 200 ns.
+fn exact_seconds(text: &str) -> Option<Duration> {
+    match text.split_once('.').filter(|_| !text.contains(['e', 'E'])) {
+        Some((whole, fraction)) => Some(seconds(whole)? + seconds(&format!("0.{fraction}"))?),
+        None => seconds(text),
+    }
+}
+
+fn invalid(column: &str, text: &str, hint: &'static str) -> BadRow {
+    BadRow::new(format!("invalid value {:?} for `{column}`", shortened(text)), hint)
+}

@@ -1,0 +1,63 @@
+//! Keeps the writes of a trace in an unnamed temporary file.
+//!
+//! Every run then replays exactly what was validated, even if the trace came from a pipe or has changed since.
+
+use std::{
+    fs::File,
+    io::{self, BufRead, BufReader, Read, Write},
+    iter,
+    os::unix::fs::FileExt,
+    sync::Arc,
+};
+
+use rumormill_scenario::{TraceWrite, WriteSource};
+
+/// A zstd stream of writes, each encoded with postcard and preceded by its length.
+pub(super) struct Spool(zstd::Encoder<'static, File>);
+
+impl Spool {
+    pub(super) fn new() -> io::Result<Self> {
+        zstd::Encoder::new(tempfile::tempfile()?, 1).map(Self)
+    }
+
+    pub(super) fn push(&mut self, write: &TraceWrite) -> io::Result<()> {
+        let encoded = postcard::to_stdvec(write).map_err(io::Error::other)?;
+        self.0.write_all(&encoded.len().to_le_bytes())?;
+        self.0.write_all(&encoded)
+    }
+
+    pub(super) fn finish(self) -> io::Result<WriteSource> {
+        let file = Arc::new(self.0.finish()?);
+        Ok(Arc::new(move || {
+            let decoder = zstd::Decoder::new(SharedFile { file: file.clone(), offset: 0 });
+            let mut stream = BufReader::new(decoder.expect("zstd accepts its default settings"));
+            Box::new(iter::from_fn(move || next(&mut stream).expect("only this process can open the file")))
+        }))
+    }
+}
+
+fn next(stream: &mut impl BufRead) -> io::Result<Option<TraceWrite>> {
+    if stream.fill_buf()?.is_empty() {
+        return Ok(None);
+    }
+
+    let mut length = [0; size_of::<usize>()];
+    stream.read_exact(&mut length)?;
+    let mut encoded = vec![0; usize::from_le_bytes(length)];
+    stream.read_exact(&mut encoded)?;
+    postcard::from_bytes(&encoded).map(Some).map_err(io::Error::other)
+}
+
+/// A reader with its own position, so that parallel runs can share the file.
+struct SharedFile {
+    file: Arc<File>,
+    offset: u64,
+}
+
+impl Read for SharedFile {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let length = self.file.read_at(buffer, self.offset)?;
+        self.offset += length as u64;
+        Ok(length)
+    }
+}

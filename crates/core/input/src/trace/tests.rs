@@ -1,0 +1,165 @@
+use std::time::Duration;
+
+use expect_test::expect_file;
+use flate2::{Compression, read::GzEncoder};
+use proptest::{
+    collection::vec,
+    prelude::*,
+    sample::{Index, select},
+};
+use rumormill_scenario::{TraceValue, TraceWrite};
+
+use super::*;
+
+const JSON_LINES: &str = r#"{"node": "a", "key": "status", "value": {"load": 0.30}}
+{"time": 1.25, "node": "a", "key": "status", "value": {"z": "x, y", "a": 1}}
+
+{"time": "1500ms", "node": 7, "key": "blob", "bytes": 4000, "value": null}
+{"time": 2, "node": 7, "key": "note", "value": "two\nlines"}
+{"time": 2, "node": 7, "event": "crash"}
+{"time": 3, "node": "a", "event": "delete", "key": "status"}
+{"time": 4, "node": 7, "event": "join"}
+{"time": 5, "node": "a", "event": "leave"}
+{"time": 6, "node": "a", "event": "join"}
+"#;
+
+const CSV: &str = r#"node,time,event,key,bytes,value
+a,,,status,,"{""load"": 0.30}"
+a,1.25,write,status,,"{""z"": ""x, y"", ""a"": 1}"
+7,1.5,,blob,4000.0,
+7,2,,note,,"two
+lines"
+7,2,crash
+a,3,delete,status,,
+7,4,join
+a,5,leave
+a,6,join"#;
+
+fn writes(file: impl Read) -> Vec<TraceWrite> {
+    read(file).expect("a valid trace").writes().collect()
+}
+
+#[test]
+fn format_and_compression_do_not_change_the_writes() {
+    let expected = writes(JSON_LINES.as_bytes());
+    assert_eq!(expected.len(), 4);
+    assert_eq!(expected[0].value, Some(TraceValue::Recorded(br#"{"z":"x, y","a":1}"#[..].into())));
+
+    let from_excel = format!("\u{feff}{}", CSV.replace("\na", "\r\na"));
+    assert_eq!(writes(from_excel.as_bytes()), expected);
+    assert_eq!(writes(GzEncoder::new(CSV.as_bytes(), Compression::fast())), expected);
+    assert_eq!(writes(&zstd::encode_all(JSON_LINES.as_bytes(), 1).expect("compressible")[..]), expected);
+}
+
+#[test]
+fn timestamps_count_from_the_first_event() {
+    // `date -d @1767225600` prints midnight UTC on January 1, 2026.
+    let times = ["1767225600.1", "2026-01-01T02:00:01.3+02:00", "2026-01-01 00:01:00Z", "1.7672257e9"];
+    let rows = times.map(|time| format!("{time},a,k,1\n")).concat();
+
+    let read = writes(format!("time,node,key,bytes\n{rows}").as_bytes());
+    let expected = [0, 1_200, 59_900, 99_900].map(Duration::from_millis);
+    assert_eq!(Vec::from_iter(read.iter().map(|write| write.at)), expected);
+}
+
+#[test]
+fn errors_give_the_line() {
+    let rows = [
+        "1,a,dies",
+        "2,a,crash;;1,b,crash",
+        "1,a,crash;2,a,,k,v",
+        "1,a,leave;2,a,leave",
+        "1,a,join;2,a,join",
+        "1767225600000,a,crash",
+        "1,a,crash;1767225600,b,crash",
+        "-1,a,crash",
+        "2026-01-01T00:00:00,a,crash",
+        "1,a,,k,v;,a,,k,v",
+        ",a,crash",
+        ",a,,k,v;,a,,k,w",
+        "1,a,delete,k",
+        "1,a,,k",
+        "1,,,k,v",
+        "1,a,,k,v,9",
+        "1,a,,k,,0",
+        "1,a,,k,,99999999",
+        "1,a,crash,k",
+        "1,a,,k,v,,",
+        "1,a,,k,\"v;2,a,,k,w",
+        "",
+    ];
+    let files = ["time (min),node", "node,node", r#"{"host": "a"}"#, r#"{"time": 1"#, "[{}]"];
+
+    let mut errors = String::new();
+    let with_header = rows.map(|rows| format!("time,node,event,key,value,bytes;{rows}"));
+    for file in with_header.iter().map(String::as_str).chain(files) {
+        let error = read(file.replace(';', "\r\n").as_bytes()).expect_err(file);
+        errors += &format!("{file}\n{error}\n\n");
+    }
+    expect_file!["snapshots/errors.txt"].assert_eq(&errors);
+}
+
+#[test]
+fn truncated_and_endless_files_are_rejected() {
+    let compressed = zstd::encode_all(CSV.as_bytes(), 1).expect("compressible");
+    assert!(read(&compressed[..compressed.len() - 1]).is_err());
+    assert!(read(io::repeat(b'x')).is_err());
+}
+
+const FRAGMENTS: &[&str] = &[
+    "",
+    "\"",
+    ",",
+    "\n",
+    "\r",
+    "{",
+    "}",
+    "[",
+    "\\",
+    "\\ud800",
+    "@",
+    "é",
+    "\u{feff}",
+    "-",
+    ".",
+    "e9",
+    "NaN",
+    "inf",
+    "null",
+    "0",
+    "1767225600",
+    "18446744073709551615",
+    "18446744073709551615s 1000ms",
+    "s",
+    "9999-12-31T23:59:60-23:59",
+    "join",
+    "crash",
+    "leave",
+    "delete",
+];
+
+/// Valid traces in which a few ranges are overwritten.
+fn damaged_files() -> impl Strategy<Value = Vec<u8>> {
+    let compressed = zstd::encode_all(CSV.as_bytes(), 1).expect("compressible");
+    let files = select(vec![JSON_LINES.into(), CSV.into(), compressed]);
+    let fragment = prop_oneof![4 => select(FRAGMENTS).prop_map(Vec::from), 1 => vec(any::<u8>(), 1..4)];
+
+    (files, vec((any::<Index>(), 0..7_usize, fragment), 1..4)).prop_map(|(mut file, edits)| {
+        for (position, length, fragment) in edits {
+            let start = position.index(file.len());
+            file.splice(start..file.len().min(start + length), fragment);
+        }
+        file
+    })
+}
+
+proptest! {
+    /// Set `PROPTEST_CASES` for a longer campaign.
+    #[test]
+    fn a_damaged_file_is_rejected_or_replays_in_order(file in damaged_files()) {
+        if let Ok(trace) = read(&file[..]) {
+            prop_assert!(trace.writes().is_sorted_by_key(|write| write.at));
+            prop_assert_eq!(trace.writes().count() as u64, trace.outline.writes);
+        }
+    }
+}

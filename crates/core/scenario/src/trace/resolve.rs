@@ -1,0 +1,141 @@
+//! Derives a scenario's size, phases and workload from its trace.
+
+use std::time::Duration;
+
+use humantime::format_duration;
+use rumormill_protocol::settings::DAY;
+
+use super::{KEY, Trace};
+use crate::{
+    Scenario, ScenarioBuilder, ScenarioError,
+    workload::{
+        rate, sizes,
+        values::{self, other_file_error},
+        writers,
+    },
+};
+
+/// The keys that a trace with writes replaces.
+pub(crate) const SUPPLIED_KEYS: [&str; 15] = [
+    rate::KEY,
+    writers::KEY,
+    sizes::KEYS_PER_NODE,
+    sizes::STATE_BYTES,
+    sizes::VALUE_BYTES,
+    sizes::WRITE_BYTES,
+    "cluster.constant_bytes",
+    "cluster.owners",
+    "workload.burst_interval",
+    "workload.round_robin",
+    "workload.hot_keys",
+    "workload.hot_fraction",
+    "workload.delete_fraction",
+    "stage",
+    "write",
+];
+
+impl ScenarioBuilder {
+    /// Replays `trace`. If it has writes, it replaces the workload of the earlier layers.
+    ///
+    /// # Errors
+    /// If an earlier layer requires a file with a different hash.
+    pub fn set_trace(&mut self, trace: Trace) -> Result<(), ScenarioError> {
+        if let Some(named) = self.values_of(KEY).iter().find(|named| **named != trace.sha256) {
+            return Err(other_file_error(KEY, named, &trace.sha256));
+        }
+        if trace.is_workload() {
+            SUPPLIED_KEYS.into_iter().for_each(|key| self.remove(key));
+        }
+
+        self.set_value(KEY, trace.sha256.as_str().into())?;
+        self.trace = Some(trace);
+        Ok(())
+    }
+
+    /// The trace that was [set](Self::set_trace).
+    pub const fn trace(&self) -> Option<&Trace> {
+        self.trace.as_ref()
+    }
+
+    /// Attaches the trace, and applies the defaults that it implies.
+    pub(crate) fn resolve_trace(&self, scenario: &mut Scenario) -> Result<(), ScenarioError> {
+        let Some(named) = &scenario.workload.trace else { return Ok(()) };
+        let Some(mut trace) = self.trace.clone().filter(|trace| trace.sha256 == named.sha256) else {
+            return Err(values::missing_file_error(KEY, &named.sha256, "--trace"));
+        };
+
+        let nodes = trace.outline.initial_nodes.len();
+        scenario.cluster.nodes = self.nodes().unwrap_or(nodes);
+        if scenario.cluster.nodes < nodes.max(2) {
+            let problem =
+                format!("is {}, but the trace needs at least {}", scenario.cluster.nodes, nodes.max(2));
+            return Err(ScenarioError::conflict("cluster.nodes", problem, "raise it with `--nodes`"));
+        }
+
+        if trace.is_workload() {
+            let file = scenario.workload.values.file().map(|_| values::KEY);
+            if let Some(key) = SUPPLIED_KEYS.into_iter().find(|key| self.get(key).is_some()).or(file) {
+                let problem = "is set, but the trace supplies the state and all writes".to_owned();
+                return Err(ScenarioError::conflict(key, problem, "remove it, or the option that sets it"));
+            }
+            scenario.adopt_workload(&mut trace)?;
+        }
+        scenario.workload.trace = Some(trace);
+        Ok(())
+    }
+}
+
+impl Scenario {
+    fn adopt_workload(&mut self, trace: &mut Trace) -> Result<(), ScenarioError> {
+        if !std::mem::replace(&mut self.has_fixed_warm_up, true) {
+            self.phases.warm_up = Duration::ZERO;
+        }
+        trace.warm_up = self.phases.warm_up;
+        if trace.outline.last_event_at.is_some_and(|at| at < trace.warm_up) {
+            let problem = format!("is {}, which covers the whole trace", format_duration(trace.warm_up));
+            return Err(ScenarioError::conflict("phases.warm_up", problem, "shorten it"));
+        }
+        if self.phases.measure.is_zero() {
+            self.phases.measure = trace.duration().saturating_sub(trace.warm_up);
+        }
+
+        // Resource estimates and the assumed history use these averages.
+        let outline = &trace.outline;
+        let seconds = trace.duration().max(trace.warm_up + self.phases.measure).as_secs_f64();
+        self.workload.writes_per_second = outline.writes as f64 / seconds.max(1.0);
+        self.workload.write_bytes = (outline.written_bytes / outline.writes.max(1)) as usize;
+        self.cluster.value_bytes = outline.stored.bytes / outline.stored.keys;
+        self.cluster.keys_per_node = outline.stored.keys.div_ceil(outline.nodes.len());
+        Ok(())
+    }
+
+    /// Checks that the phases suit the trace. Only a trace with writes may be cut short.
+    pub(crate) fn check_trace_duration(&self) -> Result<(), ScenarioError> {
+        let Some(trace) = &self.workload.trace else { return Ok(()) };
+        let measure = self.phases.measure;
+        let first_change =
+            trace.outline.nodes.iter().filter_map(|node| Some(node.membership.first()?.0)).min();
+
+        let (problem, hint) = if measure > Duration::from_millis(DAY) {
+            (
+                format!("lasts {} (the maximum is one day)", format_duration(measure)),
+                "use a shorter trace or `--duration`",
+            )
+        } else if let Some(at) = first_change.filter(|at| *at < trace.warm_up) {
+            (
+                format!("changes the membership at {}, in the warm-up", format_duration(at)),
+                "shorten `phases.warm_up`",
+            )
+        } else if let Some(at) =
+            trace.outline.last_event_at.filter(|at| *at >= measure && !trace.is_workload())
+        {
+            (
+                format!("has an event at {}, after the measured phase", format_duration(at)),
+                "raise `--duration`",
+            )
+        } else {
+            return Ok(());
+        };
+        Err(ScenarioError::conflict(KEY, problem, hint))
+    }
+}
