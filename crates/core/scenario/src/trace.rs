@@ -115,6 +115,13 @@ pub enum TraceValue {
     },
 }
 
+impl TraceNode {
+    /// The time of its last crash, leave or join.
+    pub fn last_change_at(&self) -> Option<Duration> {
+        self.membership.last().map(|&(at, _)| at)
+    }
+}
+
 impl TraceValue {
     /// The size of the value.
     pub fn bytes(&self) -> usize {

@@ -82,7 +82,7 @@ pub(crate) struct ScenarioOptions {
     ///
     /// Pass JSON Lines or CSV with the columns time, node, event, key, and value or bytes, optionally compressed
     /// with gzip or zstd. See docs/guide/traces.md. Sets `workload.trace`.
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, hide_short_help = true, value_name = "FILE")]
     pub(crate) trace: Option<PathBuf>,
 
     /// Fraction of a value that each write changes, such as 5% [default: 100%]

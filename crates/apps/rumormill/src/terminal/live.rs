@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 use rumormill_harness::{LiveStatus, LiveWrites, LoadLevel, MachineLoad};
 use rumormill_protocol::units;
-use rumormill_results::format::rate;
+use rumormill_results::format::write_rate;
 
 /// Samples in the bandwidth sparkline, at about one per second.
 const SPARKLINE_LENGTH: usize = 30;
@@ -77,8 +77,8 @@ fn active_writes(status: &LiveStatus) -> Option<LiveWrites> {
 fn throughput(writes: LiveWrites) -> String {
     format!(
         "{}/s offered, {}/s delivered",
-        rate(writes.offered_per_second),
-        rate(writes.delivered_per_second)
+        write_rate(writes.offered_per_second),
+        write_rate(writes.delivered_per_second)
     )
 }
 

@@ -5,7 +5,8 @@ use std::fs;
 use tempfile::TempDir;
 
 use crate::support::{
-    REPOSITORY, assert_snapshot, command, error_message, measure, normalized_stdout, number, output, result,
+    REPOSITORY, assert_snapshot, codes, command, error_message, measure, normalized_stdout, number, output,
+    result,
 };
 
 /// A directory with a CSV file named `trace`. Semicolons separate the rows.
@@ -108,4 +109,15 @@ fn the_conditions_give_the_fraction_that_really_changed() {
 
     assert_eq!(small, 0.05);
     assert!((0.4..0.8).contains(&large), "field names and punctuation stay: {large}");
+}
+
+#[test]
+fn a_crash_after_a_rolling_restart_is_still_judged() {
+    let restarts = (0..4).map(|node| format!("{0},{node},crash;{0}.5,{node},join;", 3 * node));
+    let dir = with_trace(&(String::from_iter(restarts) + "20,3,crash"));
+    let runs = measure(dir.path(), "run --on sim --trace trace --set node.suspicion_mult=4,100");
+
+    assert!((5.0..20.0).contains(&number(&runs[0]["metrics"]["detection"])));
+    assert!(!codes(&runs[0]).contains(&"not-converged"));
+    assert_eq!([0, 1].map(|run| number(&runs[run]["metrics"]["undetected"])), [0.0, 1.0]);
 }

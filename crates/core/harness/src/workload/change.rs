@@ -11,6 +11,9 @@ use serde::de::IgnoredAny;
 
 use super::entries;
 
+/// The last byte of a multibyte UTF-8 character can be any of these.
+const CONTINUATION: RangeInclusive<u8> = 0x80..=0xbf;
+
 /// The current value of each key that may be written.
 pub(super) struct Changes<'a> {
     scenario: &'a Scenario,
@@ -85,7 +88,8 @@ fn altered(previous: &[u8], is_text: bool, fraction: f64, place: u64, random: &m
     let first = place % positions.len().max(1) as u64;
     positions.rotate_left(first as usize);
     if is_text {
-        positions.retain(|&position| previous[position].is_ascii_alphanumeric());
+        let continues = |position| previous.get(position).is_some_and(|byte| CONTINUATION.contains(byte));
+        positions.retain(|&at| previous[at].is_ascii_alphanumeric() || continues(at) && !continues(at + 1));
         positions.sort_by_key(|&position| !previous[position].is_ascii_digit());
     }
 
@@ -106,7 +110,8 @@ const fn similar_characters(character: u8) -> RangeInclusive<u8> {
         // JSON doesn't allow leading zeros.
         b'0'..=b'9' => b'1'..=b'9',
         b'a'..=b'z' => b'a'..=b'z',
-        _ => b'A'..=b'Z',
+        b'A'..=b'Z' => b'A'..=b'Z',
+        _ => CONTINUATION,
     }
 }
 
@@ -168,8 +173,8 @@ mod tests {
             let changed = altered(json.as_bytes(), true, 0.99, seed, &mut seeded_rng(seed));
             serde_json::from_slice::<serde_json::Value>(&changed).expect("valid JSON");
 
-            let replaced = differences(json.as_bytes(), &changed).into_iter().map(|at| &json[at..=at]);
-            assert_eq!(String::from_iter(replaced), "0510x0");
+            let replaced = differences(json.as_bytes(), &changed).into_iter().map(|at| json.as_bytes()[at]);
+            assert_eq!(Vec::from_iter(replaced), b"0510x\xa90");
         }
     }
 }

@@ -16,7 +16,8 @@ pub(super) struct Replay {
     duration: Duration,
     /// The initial cluster size.
     nodes: usize,
-    /// A stranger's key names must not reach the input of a library or program.
+    /// A stranger's key names must not reach the input of a library or program. Size limits of other protocols
+    /// also assume short keys.
     hides_keys: bool,
     random: Random,
     next: Option<TraceWrite>,
@@ -32,7 +33,8 @@ impl Replay {
             origin: start + (scenario.phases.warm_up - trace.warm_up),
             duration: trace.warm_up + scenario.phases.measure,
             nodes: scenario.cluster.nodes,
-            hides_keys: scenario.node.kind != NodeKind::Protocol,
+            hides_keys: scenario.node.kind != NodeKind::Protocol
+                || scenario.node.capabilities.write_bytes_max.is_some(),
             random: seeded_rng(derive_seed(scenario.run.seed, RandomStream::FixedWrites, None)),
             next: writes.next(),
             rest: Box::new(writes),

@@ -16,9 +16,9 @@ use super::{
 /// A run holds each write in memory until it has spread.
 const WRITES_IN_A_SECOND_MAX: usize = 1_000_000;
 
-/// The harness changes the membership before it issues simultaneous writes. This delay keeps a node's events
-/// in the order of the file.
-const TIE_BREAK: Duration = Duration::from_micros(1);
+/// How long a crash, leave or join waits for its node's previous event if both have the same time. That is enough
+/// for an agent to perform them in order.
+const TIE_BREAK: Duration = Duration::from_millis(20);
 
 #[derive(Default)]
 pub(super) struct TracedCluster {
@@ -27,6 +27,7 @@ pub(super) struct TracedCluster {
     first_time: Option<EventTime>,
     /// The latest time in the file, without tie breaks.
     latest: Duration,
+    last_write_at: Duration,
     writes_this_second: usize,
     membership_events: usize,
     /// The size of all current values.
@@ -123,12 +124,12 @@ impl TracedCluster {
 
     fn change_membership(&mut self, node: &mut NodeState, change: MembershipChange) -> Result<(), BadRow> {
         let outlined = &mut self.outline.nodes[node.index];
-        let at = self.outline.last_event_at.get_or_insert_default();
-        if outlined.last_write_at.max(outlined.membership.last().map(|&(at, _)| at)) == Some(*at) {
-            *at += TIE_BREAK;
-        }
+        let previous = outlined.last_write_at.max(outlined.last_change_at());
+        let at =
+            previous.filter(|previous| *previous >= self.latest).map_or(self.latest, |tie| tie + TIE_BREAK);
+        outlined.membership.push((at, change));
+        self.outline.last_event_at = self.outline.last_event_at.max(Some(at));
 
-        outlined.membership.push((*at, change));
         node.stopped_by = (change != MembershipChange::Join).then_some(change);
         self.membership_events += 1;
         check_limit(self.membership_events, FAULTS_MAX, "crashes, leaves and joins")
@@ -146,10 +147,15 @@ impl TracedCluster {
         let key_number = self.store(node, &key, value.as_ref())?;
 
         let outline = &mut self.outline;
-        let Some(at) = outline.last_event_at else {
+        if self.first_time.is_none() {
             outline.nodes[node.index].initial_state.extend(value.map(|value| (key, value)));
             return Ok(None);
-        };
+        }
+
+        // A write follows a delayed join, and all writes stay in order.
+        let joined_at = outline.nodes[node.index].last_change_at().unwrap_or_default();
+        let at = self.latest.max(joined_at).max(self.last_write_at);
+        self.last_write_at = at;
 
         self.writes_this_second += 1;
         check_limit(self.writes_this_second, WRITES_IN_A_SECOND_MAX, "writes in one second")?;

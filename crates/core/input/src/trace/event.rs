@@ -41,7 +41,7 @@ impl Event {
 
         let operation = match (row.event.0.as_str(), value(&row.value.0, &row.bytes.0)?) {
             ("" | "write", None) => {
-                return Err(BadRow::new("the write has no value", "set `value` or `bytes`"));
+                return Err(BadRow::new("the write has no value", "set `bytes` or a nonempty `value`"));
             }
             ("" | "write", value) | ("delete", value @ None) => Operation::Write(name("key", key)?, value),
             ("crash", None) if key.is_empty() => Operation::Membership(MembershipChange::Crash),

@@ -106,6 +106,9 @@ impl ChurnCollector {
             }
         }
         self.restarts.remove_observer(at, node);
+        if departure.kind != DepartureKind::Restart {
+            self.restarts.retire(at, node);
+        }
 
         match departure.kind {
             DepartureKind::Leave => {

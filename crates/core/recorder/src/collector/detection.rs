@@ -31,9 +31,8 @@ const SPLIT_AFTER: Duration = Duration::from_secs(30);
 
 /// Measures how fast nodes detect crashes, and how often they are wrong.
 ///
-/// Detection times start at the crash. Only nodes that are live for the whole run count as observers of
-/// crashes. A false suspicion counts if it exists in the measured phase. A false positive counts until the
-/// end of the run.
+/// Detection times start at the crash. A false suspicion counts if it exists in the measured phase. A false
+/// positive counts until the end of the run.
 #[derive(Debug, Default)]
 pub(crate) struct DetectionCollector {
     failures: Failures,
@@ -76,7 +75,7 @@ impl Collector for DetectionCollector {
     }
 
     fn is_settled(&self, truth: &GroundTruth) -> bool {
-        truth.has_partial_views || self.failures.is_settled(&truth.generations.up_throughout_by_node())
+        truth.has_partial_views || self.failures.is_settled(&self.observers(truth))
     }
 
     fn finish(&self, end: &End<'_>, run: &mut Run) {
@@ -87,7 +86,7 @@ impl Collector for DetectionCollector {
             return;
         }
 
-        let observers = generations.up_throughout_by_node();
+        let observers = self.observers(end.truth);
         let node_seconds = generations.seconds(&(end.traffic.before.at..end.at));
         run.details.observed_node_seconds = node_seconds.iter().sum::<f64>().round() as u64;
         run.metrics.set(metric::FALSE_SUSPICIONS, end.truth.false_suspicions.counted());
@@ -100,6 +99,16 @@ impl Collector for DetectionCollector {
 }
 
 impl DetectionCollector {
+    /// Whether each node counts as an observer: the nodes that never go down or, if there are none, those that
+    /// have been up since before the first crash.
+    fn observers(&self, truth: &GroundTruth) -> Vec<bool> {
+        if truth.generations.count_always_up() > 0 {
+            return truth.generations.up_throughout_by_node();
+        }
+        let first_crash = self.first_crash();
+        truth.generations.up_since().into_iter().map(|since| since.is_some() && since < first_crash).collect()
+    }
+
     /// The time of the first crash.
     pub(crate) fn first_crash(&self) -> Option<Time> {
         self.failures.first_crash_at()
@@ -107,7 +116,7 @@ impl DetectionCollector {
 
     /// For each crash that all observers know, the time from the crash to its last detection.
     pub(crate) fn detection_times(&self, truth: &GroundTruth) -> Vec<Range<Time>> {
-        self.failures.detection_times(&truth.generations.up_throughout_by_node())
+        self.failures.detection_times(&self.observers(truth))
     }
 
     /// Records a crash. Existing suspicions and false positives about the node become instant detections.
@@ -185,11 +194,14 @@ impl DetectionCollector {
         // Some protocols forget dead members after a while.
         let has_forgotten = status == Status::Unknown
             && (self.failures.has_declared_dead(observer, member) || self.failures.is_early(member));
-        if truth.generations.is_always_up(observer)
-            && status != Status::Dead
-            && !has_forgotten
-            && let Some(crashed) = self.failures.mark_missed(member)
-        {
+        let has_missed = if truth.generations.count_always_up() > 0 {
+            truth.generations.is_always_up(observer) && status != Status::Dead && !has_forgotten
+        } else {
+            // An observer that started later may never have known the member.
+            matches!(status, Status::Alive | Status::Suspect)
+        };
+
+        if has_missed && let Some(crashed) = self.failures.mark_missed(member) {
             self.wrong_views.record(AnomalyKind::UndetectedCrash, member, crashed, observer);
         }
     }

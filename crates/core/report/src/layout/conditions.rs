@@ -4,7 +4,7 @@ use std::iter;
 
 use rumormill_protocol::units;
 use rumormill_results::{
-    Conditions, Network, Row, Summary, TraceStats,
+    Conditions, Network, Row, Summary,
     format::{bits, bytes, distinct, percent, short_number, time},
 };
 use rumormill_scenario::{Clock, REAL_FULL_STATE_NODES_MAX};
@@ -50,10 +50,7 @@ pub fn describe_clusters(clusters: &[&Conditions]) -> Vec<Fact> {
         Fact::new("workload", workload(clusters)),
         Fact::new("state", state(clusters)),
         Fact::new("values", value_files(clusters)),
-        Fact::new(
-            "trace",
-            distinct(clusters.iter().filter_map(|cluster| cluster.trace).map(trace)).join("; "),
-        ),
+        Fact::new("trace", distinct(clusters.iter().copied().filter_map(trace)).join("; ")),
         Fact::new("events", faults(clusters)),
         Fact::new("settings", common_settings(clusters.iter().map(|cluster| &cluster.settings))),
         Fact::new("program", programs.join(", ")),
@@ -151,8 +148,11 @@ fn workload(clusters: &[&Conditions]) -> String {
         let size = range(workloads.clone().filter_map(|workload| workload.write_bytes), bytes);
         parts.push(size.map(|size| size + " ").unwrap_or_default() + &kinds.join(" or "));
     }
-    let changed = range(workloads.filter_map(|workload| workload.changed_fraction), percent);
-    parts.extend(changed.map(|fraction| format!("{fraction} changed per overwrite")));
+    if workloads.clone().any(|workload| workload.changed_fraction.is_some()) {
+        let changed =
+            range(workloads.map(|workload| workload.changed_fraction.unwrap_or(1.0)), units::percent);
+        parts.extend(changed.map(|fraction| format!("{fraction} changed per overwrite")));
+    }
     parts.join(", ")
 }
 
@@ -211,7 +211,8 @@ fn value_files(clusters: &[&Conditions]) -> String {
     distinct(descriptions).join("; ")
 }
 
-fn trace(trace: TraceStats) -> String {
+fn trace(cluster: &Conditions) -> Option<String> {
+    let trace = cluster.trace?;
     let counts = [
         (trace.nodes, "node"),
         (trace.keys, "key"),
@@ -220,17 +221,24 @@ fn trace(trace: TraceStats) -> String {
     ];
     let counts =
         counts.into_iter().filter_map(|(count, noun)| counted(iter::once(count), noun, &format!("{noun}s")));
-    let mut text = format!("{} in {}", Vec::from_iter(counts).join(", "), time(trace.seconds));
+    let mut text = Vec::from_iter(counts).join(", ");
+    if trace.seconds > 0.0 {
+        text += &format!(" in {}", time(trace.seconds));
+    }
 
     if trace.warm_up_seconds > 0.0 {
         text += &format!(", the first {} as warm-up", time(trace.warm_up_seconds));
     } else if trace.writes > 0 {
         text += ", no warm-up";
     }
+
+    let idle_seconds = (trace.warm_up_seconds + cluster.measured_seconds - trace.seconds).round();
     if trace.is_cut_short {
         text += ", cut short by phases.measure";
+    } else if trace.writes > 0 && idle_seconds > 0.0 {
+        text += &format!(", then idle for {} (phases.measure)", time(idle_seconds));
     }
-    text
+    Some(text)
 }
 
 fn faults(clusters: &[&Conditions]) -> String {

@@ -67,8 +67,7 @@ impl ScenarioBuilder {
         let nodes = trace.outline.initial_nodes.len();
         scenario.cluster.nodes = self.nodes().unwrap_or(nodes);
         if scenario.cluster.nodes < nodes.max(2) {
-            let problem =
-                format!("is {}, but the trace needs at least {}", scenario.cluster.nodes, nodes.max(2));
+            let problem = format!("must be at least {}, and the trace starts with {nodes}", nodes.max(2));
             return Err(ScenarioError::conflict("cluster.nodes", problem, "raise it with `--nodes`"));
         }
 

@@ -13,6 +13,8 @@ use rumormill_results::CensoredHistogram;
 pub(super) struct Restarts {
     /// By node, its stops in chronological order. A stop during an absence extends the previous entry.
     stops: BTreeMap<NodeId, Vec<NodeStop>>,
+    /// The stops of nodes that have since gone down for good.
+    retired: Vec<NodeStop>,
 }
 
 impl Restarts {
@@ -43,6 +45,14 @@ impl Restarts {
         }
     }
 
+    /// Stops tracking a node that won't return, which ends its absence.
+    pub(super) fn retire(&mut self, at: Time, node: NodeId) {
+        for mut stop in self.stops.remove(&node).unwrap_or_default() {
+            stop.missing_until.get_or_insert(at);
+            self.retired.push(stop);
+        }
+    }
+
     /// Discards the view of an observer that went down.
     pub(super) fn remove_observer(&mut self, at: Time, observer: NodeId) {
         let latest = self.stops.values_mut().filter_map(|stops| stops.last_mut());
@@ -70,7 +80,7 @@ impl Restarts {
     /// Fills in the metrics of a run that ended at `end`.
     pub(super) fn downtimes(&self, end: Time) -> CensoredHistogram {
         let mut missing = CensoredHistogram::default();
-        for stop in self.stops.values().flatten() {
+        for stop in self.stops.values().flatten().chain(&self.retired) {
             match (stop.missing_from, stop.missing_until) {
                 (Some(from), Some(until)) => missing.record_observed(until - from),
                 (Some(from), None) => missing.record_censored(end - from),

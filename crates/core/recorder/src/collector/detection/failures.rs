@@ -9,8 +9,7 @@ use crate::{collector::zone_times::ZoneTimes, truth::ZoneMap};
 
 const NEVER: Time = Time(u64::MAX);
 
-/// Tracks failures and the nodes that detect them. Only nodes that are up for the whole run count as
-/// observers. Stores at most one entry for each pair of nodes.
+/// Tracks failures and the nodes that detect them. Stores at most one entry for each pair of nodes.
 #[derive(Debug, Default)]
 pub(super) struct Failures {
     crashes: BTreeMap<NodeId, Crash>,
