@@ -20,6 +20,7 @@ sizes 23 the sync strategies from 10 to 10,000 nodes, at a fixed rate per cluste
 rates 2 the sync strategies by write rate and state size
 regions 1 the sync strategies across six AWS regions
 compression 1 full state and digests with and without zstd
+optimizations 1 what zstd, digests, deltas, the dictionary and patches each save
 intervals 1 the periodic strategies by sync interval
 detection 2 detection latency and false positives vs. loss, 1,000 nodes
 epidemics 1 rounds of push and push-pull with three kinds of calls
@@ -120,6 +121,18 @@ compression() {
     run compare --on sim --nodes "$nodes" --sync full,digest,delta --set node.compression=zstd,none \
         --set phases.crash_rounds=0
     save summary.json scenario.toml
+}
+
+optimizations() {
+    local home=$directory changes=(--value-size 1kB --change 5%)
+    local common=(compare --on sim --runs 1 ${quick:+--nodes 10} --set phases.crash_rounds=0 --set node.patches=false,true)
+
+    run "${common[@]}" --set node.compression=none,zstd,dictionary
+    directory=$home/default save summary.json scenario.toml
+    run "${common[@]}" "${changes[@]}" --set node.compression=none,zstd,dictionary
+    directory=$home/changes save summary.json scenario.toml
+    run "${common[@]}" "${changes[@]}" --sync delta --writers 1 --rate 100 --set workload.delete_fraction=0,0.2
+    directory=$home/deletes save summary.json scenario.toml
 }
 
 intervals() {

@@ -139,15 +139,6 @@ def tree_across_regions():
     return duration(row["metrics"]["convergence"])
 
 
-def compression():
-    sent = {}
-    for row in summary_rows("compression"):
-        sent.setdefault(row["variant"], {})[row["point"]["node.compression"]] = row["metrics"]["bandwidth"]
-
-    rows = [versus(f"`{variant}`", bandwidth, pair["none"], pair["zstd"]) for variant, pair in sent.items()]
-    return table(["Strategy", "Uncompressed", "With zstd", "Difference"], rows)
-
-
 def intervals():
     rows = [
         [
@@ -365,7 +356,7 @@ def criterion():
 TABLES = {
     function.__name__.replace("_", "-"): function
     for function in (
-        backends, backends_10000, cassandra, compression, criterion, detection, epidemics, hosts, intervals,
+        backends, backends_10000, cassandra, criterion, detection, epidemics, hosts, intervals,
         lifeguard, lifeguard_ratio, load, machine_limit, memberlist, memberlist_false_positives, papers,
         quick_10000, ratios, serf, size_ratio, sizes, tree_across_regions,
     )

@@ -17,6 +17,7 @@ import subprocess
 import sys
 import tempfile
 
+import optimizations
 import result_tables
 
 ROOT = pathlib.Path(__file__).resolve().parents[1]
@@ -53,7 +54,7 @@ def plot():
         return file.read_text()
 
 
-BLOCKS = {"output": output} | result_tables.TABLES
+BLOCKS = {"output": output} | result_tables.TABLES | optimizations.TABLES
 
 
 def block(markers):
@@ -79,6 +80,7 @@ def main():
 
     files = {page: regenerate(page) for page in PAGES}
     files[ROOT / "docs/images/sizes.svg"] = plot()
+    files[ROOT / "docs/images/optimizations.svg"] = optimizations.chart()
     changed = [path for path, text in files.items() if not path.exists() or path.read_text() != text]
 
     for path in changed:

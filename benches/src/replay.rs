@@ -103,7 +103,12 @@ impl Replay {
         let shift = self.scenario.phases.warm_up + CYCLE * cycle;
         let now = Time::ZERO + shift + REPORT_INTERVAL * (report + 1);
         for write in self.writes.iter().filter(|write| report_index(write.at) == report as usize) {
-            recorder.schedule_write(write.dot.writer, write.at + shift, &Key::from("k0"), Some(VALUE_BYTES));
+            recorder.schedule_write(
+                write.dot.writer,
+                write.at + shift,
+                &Key::from("k0"),
+                Some(&[0; VALUE_BYTES]),
+            );
         }
 
         let mut events = Vec::new();

@@ -56,7 +56,7 @@ fn record_writes(scenario: &Scenario) {
     let key = Key::from("k0");
 
     for writer in (0..WRITES).map(NodeId) {
-        let request_id = recorder.schedule_write(writer, at, &key, Some(VALUE_BYTES));
+        let request_id = recorder.schedule_write(writer, at, &key, Some(&[0; VALUE_BYTES]));
         let dot = Dot { writer, counter: 1 };
         recorder.record_event(TimedEvent { at, node: writer, event: Event::Wrote { request_id, dot } });
         assert!(!recorder.is_settled(), "the recorder waits for the write");

@@ -11,7 +11,7 @@ use tokio::{
     task::yield_now,
 };
 
-use crate::{Error, Event, WriteError, host::Host, join::Discovery, state};
+use crate::{Error, Event, WriteError, host::Host, join::Discovery, seeds::INCOMPATIBLE, state};
 
 /// Limit on the total size of a node's own values, which every peer holds in memory too.
 const OWN_VALUE_BYTES_MAX: usize = 8 << 20;
@@ -21,6 +21,9 @@ const LEAVE_DRAIN: Duration = Duration::from_secs(3);
 
 /// How long a leaving node keeps its connections open, so that the announcement can be retransmitted.
 const LEAVE_LINGER: Duration = Duration::from_secs(1);
+
+/// Anyone can cause a refusal, so they must not flood the log.
+const REFUSAL_LOG_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Datagrams handled per wakeup. The limit keeps a flood from starving timers and requests.
 const RECEIVE_BATCH: usize = 64;
@@ -84,6 +87,7 @@ impl Driver {
         mut discoveries: mpsc::Receiver<Discovery>,
     ) -> Result<(), Error> {
         let mut packet = Vec::new();
+        let mut next_refusal_log = Time::ZERO;
         loop {
             let wake_at = self.node.poll_timeout().into_iter().chain(self.leaving.map(|(_, at)| at)).min();
             select! {
@@ -110,6 +114,12 @@ impl Driver {
             }
 
             self.receive(now);
+            if let Some(address) = self.node.take_incompatible_peer()
+                && now >= next_refusal_log
+            {
+                tracing::warn!("refused a connection from {address}: {INCOMPATIBLE}");
+                next_refusal_log = now + REFUSAL_LOG_INTERVAL;
+            }
             if let Some(address) = self.host.guard.health.borrow().duplicate {
                 return Err(Error::DuplicateId(address));
             }

@@ -2,6 +2,7 @@
 
 use std::{io, net::SocketAddr, path::PathBuf, sync::Arc};
 
+use rumormill_node::CompressionMode;
 use rumormill_protocol::{MAX_KEY_BYTES, MAX_VALUE_BYTES, SHARED_KEY_PREFIX, SettingConflict};
 use thiserror::Error;
 
@@ -32,6 +33,12 @@ pub enum Error {
     /// The key file has the wrong format.
     #[error("invalid key file {0}: expected 64 hexadecimal digits")]
     InvalidKey(PathBuf),
+    /// The dictionary has the wrong format.
+    #[error("invalid dictionary {0}: expected the output of `zstd --train`, at most 1 MiB")]
+    InvalidDictionary(PathBuf),
+    /// This kind of compression needs a dictionary and has none, or the reverse.
+    #[error("`node.compression` is \"{0}\", which doesn't match the choice of dictionary")]
+    Compression(CompressionMode),
     /// Another node holds the data directory's lock.
     #[error("data directory {0} is in use by another node")]
     Locked(PathBuf),
@@ -73,7 +80,9 @@ impl Error {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum WriteError {
     /// The key is empty, too long or reserved.
-    #[error("a key must have 1 to {MAX_KEY_BYTES} bytes and not start with `{SHARED_KEY_PREFIX}`")]
+    #[error(
+        "a key must have 1 to {MAX_KEY_BYTES} bytes and not start with `{SHARED_KEY_PREFIX}` or end with NUL"
+    )]
     InvalidKey,
     /// The value is too long.
     #[error("a value can have at most {MAX_VALUE_BYTES} bytes")]

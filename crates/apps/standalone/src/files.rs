@@ -7,7 +7,7 @@ use std::{
 };
 
 use rumormill_net::tls::real::ClusterKey;
-use rumormill_node::MemberState;
+use rumormill_node::{Dictionary, MemberState};
 use rustix::{
     fs::{FlockOperation, flock},
     io::Errno,
@@ -106,4 +106,16 @@ fn write(path: &Path, line: &str, persist: impl FnOnce(NamedTempFile) -> io::Res
     file.as_file().sync_all()?;
     persist(file)?;
     opened.sync_all()
+}
+
+pub(crate) fn read_dictionary(path: &Path) -> Result<Dictionary, Error> {
+    const BYTES_MAX: usize = 1 << 20;
+
+    let mut bytes = Vec::new();
+    let length = File::open(path)
+        .and_then(|file| file.take(BYTES_MAX as u64 + 1).read_to_end(&mut bytes))
+        .map_err(Error::failed_to(format!("read {}", path.display())))?;
+    Dictionary::new(bytes)
+        .filter(|_| length <= BYTES_MAX)
+        .ok_or_else(|| Error::InvalidDictionary(path.to_owned()))
 }

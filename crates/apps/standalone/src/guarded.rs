@@ -9,8 +9,8 @@ use std::{
 
 use rumormill_node::{Body, Compression, Config, Hello, IdEncoding, Message, Node, Update, generation_of};
 use rumormill_protocol::{
-    Channel, Command, ConnectionEvent, Event, MessageCategory, NodeId, Output, Protocol, RejectReason,
-    StartParams, Status, Time, View,
+    Channel, Command, ConnectionEvent, DecodeError, Event, MessageCategory, NodeId, Output, Protocol,
+    RejectReason, StartParams, Status, Time, View,
 };
 use tokio::sync::watch;
 
@@ -62,6 +62,10 @@ impl Protocol for GuardedNode {
             guarded.become_ready();
         }
         guarded
+    }
+
+    fn decode(&self, bytes: &[u8]) -> Result<Message, DecodeError> {
+        self.node.decode(bytes)
     }
 
     fn handle_message(&mut self, now: Time, from: NodeId, mut message: Message) {

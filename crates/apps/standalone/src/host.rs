@@ -13,7 +13,7 @@ use rumormill_net::{
     tls::real::{Authority, identify},
     transport,
 };
-use rumormill_node::Config;
+use rumormill_node::{Compression, Config};
 use rumormill_protocol::{NodeId, Time, make_nodes};
 use tokio::{net::UdpSocket, sync::watch};
 
@@ -38,6 +38,7 @@ pub(crate) struct Host {
 impl Host {
     pub(crate) async fn open(options: &Options) -> Result<Self, Error> {
         options.check()?;
+        let dictionary = options.dictionary.as_deref().map(files::read_dictionary).transpose()?;
         let me = NodeId(options.id.into());
 
         let bind_failed = || Error::failed_to(format!("listen on {}", options.listen));
@@ -52,13 +53,16 @@ impl Host {
         let data_dir = DataDir::lock(&options.data_dir, options.id)?;
 
         let tls_failed = |error| Error::failed_to("set up TLS")(io::Error::other(error));
-        let authority = Authority::from_key(&key).map_err(tls_failed)?;
+        let mut authority = Authority::from_key(&key).map_err(tls_failed)?;
+        let mut config = Config::from(&options.settings);
+        if let Some(dictionary) = dictionary {
+            authority.require_dictionary(dictionary.hash());
+            config.compression = Compression::Dictionary(dictionary.into());
+        }
+
         let credentials = authority.credentials(me).map_err(tls_failed)?;
-        let guard = GuardConfig {
-            node: Arc::new(Config::from(&options.settings)),
-            health: watch::Sender::default(),
-            may_start_alone: false,
-        };
+        let guard =
+            GuardConfig { node: Arc::new(config), health: watch::Sender::default(), may_start_alone: false };
         let template = template(options, address, &authority, credentials.clone(), guard.clone());
         let seeds = Seeds::new(options, address, authority, credentials);
 

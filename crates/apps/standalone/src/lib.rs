@@ -19,6 +19,7 @@
 //!     new_cluster: false,
 //!     join: Vec::new(),
 //!     settings: NodeSettings::default(),
+//!     dictionary: None,
 //! };
 //! let first = Node::start(Options { new_cluster: true, ..options(1) }).await?;
 //! let second = Node::start(Options { join: vec![first.address().to_string()], ..options(2) }).await?;
@@ -49,6 +50,6 @@ mod state;
 pub use error::{Error, WriteError};
 pub use handle::Node;
 pub use options::Options;
-pub use rumormill_node::{NodeSettings, SyncStrategy};
+pub use rumormill_node::{CompressionMode, NodeSettings, SyncStrategy};
 pub use rumormill_protocol::{Key, Status, Value};
 pub use state::{Event, KeyValue, Member, Stats};

@@ -2,7 +2,7 @@
 
 use std::{net::SocketAddr, path::PathBuf};
 
-use rumormill_node::NodeSettings;
+use rumormill_node::{CompressionMode, NodeSettings};
 use rumormill_protocol::Settings;
 
 use crate::Error;
@@ -26,6 +26,8 @@ pub struct Options {
     pub join: Vec<String>,
     /// The protocol's settings. All nodes must use the same sync strategy.
     pub settings: NodeSettings,
+    /// A file made by `zstd --train`, with which to compress values. All nodes must have the same one, or none.
+    pub dictionary: Option<PathBuf>,
 }
 
 impl Options {
@@ -46,6 +48,11 @@ impl Options {
 
         if let Some(seed) = self.join.iter().find(|seed| !is_host_and_port(seed)) {
             return Err(Error::SeedAddress(seed.clone()));
+        }
+        if let (CompressionMode::Dictionary, None) | (CompressionMode::None, Some(_)) =
+            (self.settings.compression, &self.dictionary)
+        {
+            return Err(Error::Compression(self.settings.compression));
         }
         self.settings.check().map_err(Error::Settings)
     }

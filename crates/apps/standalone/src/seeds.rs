@@ -5,7 +5,10 @@
 use std::{collections::BTreeSet, io, net::SocketAddr, sync::Arc, time::Duration};
 
 use quinn::{ClientConfig, Connection, Endpoint, crypto};
-use rumormill_net::{Credentials, FrameReader, frame, server_name, tls::real::Authority};
+use rumormill_net::{
+    Credentials, FrameReader, frame, server_name,
+    tls::real::{Authority, is_incompatible},
+};
 use rumormill_node::{Body, Hello, Message};
 use rumormill_protocol::{Contact, NodeId, Status, Wire};
 use tokio::{
@@ -25,6 +28,8 @@ const QUERY_RETRY_DELAY: Duration = Duration::from_millis(500);
 
 /// Maximum number of addresses used per DNS name.
 const ADDRESSES_PER_NAME_MAX: usize = 16;
+
+pub(crate) const INCOMPATIBLE: &str = "it has a different compression dictionary or wire version";
 
 /// A client for seed nodes.
 #[derive(Clone)]
@@ -144,8 +149,10 @@ impl Seeds {
         let mut knows_cluster = false;
         while let Some(mut chunk) = incoming.read_chunk(usize::MAX, true).await? {
             while let Some(bytes) = frames.read(&mut chunk.bytes).map_err(io::Error::other)? {
+                // We have no use for writes, which may need the dictionary.
+                let Ok(message) = Message::decode(&bytes) else { continue };
                 // A member that left and expired isn't in the table, but is sent ahead of it.
-                let (updates, is_last) = match Message::decode(&bytes).map_err(io::Error::other)?.body {
+                let (updates, is_last) = match message.body {
                     Body::Updates(updates) => (updates, false),
                     Body::Members { updates, more, .. } => (updates, !more),
                     Body::Hello(hello) => {
@@ -184,7 +191,10 @@ impl Seeds {
         name: &str,
     ) -> io::Result<Connection> {
         let connecting = Endpoint::client(self.bind)?.connect_with(ClientConfig::new(crypto), address, name);
-        Ok(connecting.map_err(io::Error::other)?.await?)
+        let connected = connecting.map_err(io::Error::other)?.await;
+        connected.map_err(
+            |error| if is_incompatible(&error) { io::Error::other(INCOMPATIBLE) } else { error.into() },
+        )
     }
 }
 

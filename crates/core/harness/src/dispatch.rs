@@ -6,7 +6,7 @@
 
 use std::{collections::VecDeque, time::Duration};
 
-use rumormill_protocol::{Command, Contact, Key, NodeId, NodeSet, Time};
+use rumormill_protocol::{Command, Contact, Key, NodeId, NodeSet, Time, Value};
 use rumormill_recorder::Recorder;
 use rumormill_scenario::{FaultKind, Scenario};
 
@@ -55,11 +55,11 @@ pub(crate) enum RecorderNote {
 
 /// A workload operation.
 pub(crate) enum Request {
-    /// A put, or a delete if `value_bytes` is `None`.
+    /// A put, or a delete if `value` is `None`.
     Write {
         writer: NodeId,
         key: Key,
-        value_bytes: Option<usize>,
+        value: Option<Value>,
     },
     DroppedWrite,
     Proposal {
@@ -137,8 +137,8 @@ impl<'a> Dispatcher<'a> {
             ScheduledStep::Write { writer, key, value } => {
                 self.last_sequence_number += 1;
                 let request_id = self.last_sequence_number;
-                let value_bytes = value.as_ref().map(|value| value.len());
-                let note = RecorderNote::Request(Request::Write { writer, key: key.clone(), value_bytes });
+                let note =
+                    RecorderNote::Request(Request::Write { writer, key: key.clone(), value: value.clone() });
 
                 let command = match value {
                     Some(value) => Command::Put { request_id, key, value },
@@ -246,8 +246,8 @@ impl Request {
     /// Records the request with its scheduled time.
     pub(crate) fn record(self, at: Time, recorder: &mut Recorder<'_>) {
         match self {
-            Self::Write { writer, key, value_bytes } => {
-                recorder.schedule_write(writer, at, &key, value_bytes);
+            Self::Write { writer, key, value } => {
+                recorder.schedule_write(writer, at, &key, value.as_deref());
             }
             Self::DroppedWrite => recorder.drop_write(),
             Self::Proposal { slot, proposers } => recorder.schedule_proposal(slot, at, &proposers),

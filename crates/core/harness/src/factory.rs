@@ -10,7 +10,7 @@ use rumormill_scenario::{
     unused_keys,
 };
 
-use crate::Error;
+use crate::{Error, workload::dictionary};
 
 /// Creates a protocol's nodes for a scenario. This is a backend's only interface to the protocol.
 #[derive(Clone)]
@@ -71,6 +71,7 @@ impl NodeFactory {
             .hint("set `fidelity` to \"quic\""));
         }
 
+        dictionary::check(scenario)?;
         self.limits(scenario, backend).map(drop)
     }
 
@@ -97,8 +98,12 @@ impl NodeFactory {
 
     /// Returns a node constructor for one cluster, with any per-group settings applied.
     pub fn nodes(&self, scenario: &Scenario, backend: BackendKind) -> MakeNode {
-        let groups = scenario.groups().map(|(members, own)| (members, setup(&own, backend))).collect();
-        self.spec.nodes(&Configs::new(setup(scenario, backend), groups))
+        let dictionary = dictionary::train(scenario).unwrap_or_default();
+        let setup = |own: &Scenario| {
+            own.node.setup(ClusterShape { dictionary: dictionary.clone(), ..shape(own, backend) })
+        };
+        let groups = scenario.groups().map(|(members, own)| (members, setup(&own))).collect();
+        self.spec.nodes(&Configs::new(setup(scenario), groups))
     }
 
     /// Keys that the user set but that do not affect this protocol.
@@ -145,6 +150,7 @@ fn shape(scenario: &Scenario, backend: BackendKind) -> ClusterShape {
         has_proposals: scenario.workload.proposals_per_second > 0.0,
         has_virtual_time: backend.has_virtual_time(),
         allows_bundles: backend.has_virtual_time() && scenario.allows_bundles(),
+        dictionary: Vec::new(),
         backend: backend.to_string(),
     }
 }

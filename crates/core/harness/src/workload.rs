@@ -4,6 +4,7 @@
 
 mod change;
 mod deletes;
+pub(crate) mod dictionary;
 mod fixed_writes;
 mod initial;
 mod json;

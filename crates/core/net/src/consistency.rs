@@ -36,6 +36,8 @@ pub struct StateReport {
     pub nodes: Vec<StateHashes>,
     /// For each writer, the keys that at least one of these nodes has a value for.
     pub keys: BTreeMap<NodeId, BTreeSet<Key>>,
+    /// The [`write_hash`] of each write since the boot that at least one of these nodes has.
+    pub writes: BTreeSet<u64>,
 }
 
 /// Platform-independent hashes of one node's state.
@@ -130,8 +132,10 @@ impl StateReader {
             });
         }
 
-        let later = self.writes.iter().flat_map(|writes| &writes.all).map(|(entry, _)| entry);
-        for entry in later.chain(self.boots.iter().flat_map(HashedBoot::held_entries)) {
+        let later = self.writes.iter().flat_map(|writes| &writes.all);
+        report.writes = later.clone().map(|(_, hash)| *hash).collect();
+        for entry in later.map(|(entry, _)| entry).chain(self.boots.iter().flat_map(HashedBoot::held_entries))
+        {
             if !entry.metadata.deletes() {
                 report.keys.entry(entry.dot.writer).or_default().insert(entry.key.clone());
             }
@@ -156,6 +160,7 @@ impl FromIterator<Self> for StateReport {
         let mut all = Self::default();
         for part in parts {
             all.nodes.extend(part.nodes);
+            all.writes.extend(part.writes);
             for (writer, mut keys) in part.keys {
                 all.keys.entry(writer).or_default().append(&mut keys);
             }
@@ -285,8 +290,13 @@ fn values_hash(log: &[Entry], hash: impl FnMut(&Entry) -> u64) -> u64 {
 }
 
 fn entry_hash(entry: &Entry) -> u64 {
-    let seed = mix(2 * u64::from(entry.dot.writer.0) + u64::from(entry.metadata.deletes()));
-    bytes_hash(bytes_hash(seed, entry.key.as_bytes()), &entry.value)
+    write_hash(entry.dot.writer, &entry.key, (!entry.metadata.deletes()).then_some(&entry.value))
+}
+
+/// A platform-independent hash of a write, or of a delete if there is no value.
+pub fn write_hash(writer: NodeId, key: &str, value: Option<&[u8]>) -> u64 {
+    let seed = mix(2 * u64::from(writer.0) + u64::from(value.is_none()));
+    bytes_hash(bytes_hash(seed, key.as_bytes()), value.unwrap_or_default())
 }
 
 fn bytes_hash(seed: u64, bytes: &[u8]) -> u64 {

@@ -1,5 +1,8 @@
 //! Runs a gossip protocol on top of a `quinn-proto` endpoint.
 
+mod events;
+mod outgoing;
+
 use std::{
     collections::VecDeque,
     net::SocketAddr,
@@ -8,6 +11,7 @@ use std::{
 };
 
 use bytes::BytesMut;
+use outgoing::QueuedMessage;
 use quinn_proto::{
     ClientConfig, ConnectionHandle, DatagramEvent, EcnCodepoint, Endpoint, EndpointConfig, Incoming,
     ServerConfig, TransportConfig, crypto,
@@ -24,13 +28,9 @@ use crate::{
     directory::PeerAddresses,
     links::ConnectionPool,
     table::ConnectionTable,
+    tls::real::is_incompatible,
     transport,
 };
-
-mod events;
-mod outgoing;
-
-use outgoing::QueuedMessage;
 
 /// Maximum number of queued stateless responses. Any more are dropped.
 const RESPONSES_MAX: usize = 64;
@@ -109,6 +109,7 @@ pub struct QuicNode {
     /// The node refuses connections until it has been started.
     is_started: bool,
     is_exposed: bool,
+    incompatible_peer: Option<SocketAddr>,
     links: ConnectionPool<ConnectionHandle, QueuedMessage<Box<[u8]>>>,
     directory: PeerAddresses,
     connections: ConnectionTable,
@@ -158,6 +159,11 @@ impl QuicNode {
             }
             None => self.traffic_counters.stray_packets += 1,
         }
+    }
+
+    /// Takes the address of the last peer that was refused for being [incompatible](is_incompatible).
+    pub const fn take_incompatible_peer(&mut self) -> Option<SocketAddr> {
+        self.incompatible_peer.take()
     }
 
     /// Overwrites `buf` with the next UDP datagram to send, or returns `None` once all work for `now` is
@@ -263,6 +269,7 @@ impl QuicNode {
             return;
         }
 
+        let from = incoming.remote_address();
         match self.endpoint.accept(incoming, self.clock.instant(now), &mut response, None) {
             Ok((handle, quic)) => {
                 let stage = Stage::Accepting(now + self.accept_timeout);
@@ -270,6 +277,9 @@ impl QuicNode {
             }
             Err(error) => {
                 self.traffic_counters.handshakes_failed += 1;
+                if is_incompatible(&error.cause) {
+                    self.incompatible_peer = Some(from);
+                }
                 if let Some(transmit) = error.response {
                     self.respond(&transmit, PacketClass::Handshake, response);
                 }
@@ -312,6 +322,7 @@ impl NodeGeneration for QuicNode {
             connections_max: links.connections,
             is_started: false,
             is_exposed: template.is_exposed,
+            incompatible_peer: None,
             links: ConnectionPool::new(start.me, links),
             directory: PeerAddresses::new(template.address_book.clone()),
             connections: ConnectionTable::default(),

@@ -54,7 +54,7 @@ pub trait AnyNode: Send {
     /// See [`Protocol::handle_message`]. Panics if the message belongs to a different protocol.
     fn handle_message(&mut self, now: Time, from: NodeId, message: BoxedMessage);
 
-    /// See [`Wire::decode`].
+    /// See [`Protocol::decode`].
     ///
     /// # Errors
     /// Fails if the message is malformed.
@@ -132,7 +132,7 @@ impl<P: Protocol + Send> AnyNode for Typed<P> {
     }
 
     fn decode(&self, bytes: &[u8]) -> Result<BoxedMessage, DecodeError> {
-        Ok(Box::new(P::Message::decode(bytes)?))
+        Ok(Box::new(self.0.decode(bytes)?))
     }
 
     fn handle_connection_event(&mut self, now: Time, peer: NodeId, event: ConnectionEvent) {

@@ -46,6 +46,8 @@ pub struct ProtocolCapabilities {
     /// Whether messages are compressed with zstd, with the savings reflected in their
     /// [`MessageSizes`](crate::MessageSizes).
     pub uses_zstd: bool,
+    /// Whether nodes need a [`ClusterShape::dictionary`](crate::ClusterShape::dictionary).
+    pub uses_dictionary: bool,
     /// Whether nodes in one process share the memory for identical state.
     pub shares_state_memory: bool,
     /// Maximum value length in bytes, or `None` for [`MAX_VALUE_BYTES`](crate::MAX_VALUE_BYTES).
@@ -66,7 +68,7 @@ pub struct ProtocolCapabilities {
     pub handles_address_changes: bool,
     /// The name and version of the implementation that this protocol models, if any.
     pub model_of: Option<&'static str>,
-    /// A notice, printed with every result, about what the model omits from that implementation.
+    /// A notice, printed with every result, about what the model or the measurement omits.
     pub limitations: Option<&'static str>,
 }
 

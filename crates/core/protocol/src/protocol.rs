@@ -5,7 +5,9 @@
 
 use std::{net::SocketAddr, sync::Arc};
 
-use crate::{Command, ConnectionEvent, NodeId, Output, Time, Transport, UnreportedData, View, Wire};
+use crate::{
+    Command, ConnectionEvent, DecodeError, NodeId, Output, Time, Transport, UnreportedData, View, Wire,
+};
 
 /// A gossip protocol, written as a state machine with no I/O, clock or global randomness.
 ///
@@ -50,6 +52,14 @@ pub trait Protocol: Sized {
 
     /// Creates a node. It sends nothing until [`Command::WarmBoot`] or [`Command::Join`].
     fn new(config: &Self::Config, start: &StartParams, now: Time) -> Self;
+
+    /// Decodes a peer's message. Override this if decoding depends on the configuration.
+    ///
+    /// # Errors
+    /// As for [`Wire::decode`].
+    fn decode(&self, bytes: &[u8]) -> Result<Self::Message, DecodeError> {
+        Self::Message::decode(bytes)
+    }
 
     /// Handles a message from a peer.
     fn handle_message(&mut self, now: Time, from: NodeId, message: Self::Message);

@@ -64,6 +64,8 @@ pub struct ClusterShape {
     /// Whether messages sent together may be bundled into one. This requires that messages are never encoded
     /// and that the network would deliver them all at the same instant.
     pub allows_bundles: bool,
+    /// A zstd dictionary trained on the initial state. Empty except when creating nodes that use one.
+    pub dictionary: Vec<u8>,
     /// The backend's name, such as `local`, for use in error messages.
     pub backend: String,
 }

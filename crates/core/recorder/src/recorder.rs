@@ -23,7 +23,7 @@ use std::{
 
 use eviction::EvictionSchedule;
 use recent::RecentWrites;
-use rumormill_net::PacketLog;
+use rumormill_net::{PacketLog, write_hash};
 use rumormill_protocol::{Key, NodeId, NodeSet, Time};
 use rumormill_scenario::{FaultKind, MeasuredNodes, Scenario};
 use suspects::Suspects;
@@ -183,14 +183,19 @@ impl<'a> Recorder<'a> {
         }
     }
 
-    /// Registers a write scheduled for `at` and returns its sequence number. `value_bytes` is `None` for a
-    /// delete.
-    pub fn schedule_write(&mut self, writer: NodeId, at: Time, key: &Key, value_bytes: Option<usize>) -> u64 {
+    /// Registers a write scheduled for `at` and returns its sequence number. `value` is `None` for a delete.
+    pub fn schedule_write(&mut self, writer: NodeId, at: Time, key: &Key, value: Option<&[u8]>) -> u64 {
         if self.is_measuring() {
             self.scheduled_writes += 1;
         }
         self.recent.record_scheduled();
-        self.truth.writes.schedule_write(WriteRequest { writer, at, key: key.clone(), value_bytes })
+        self.truth.writes.schedule_write(WriteRequest {
+            writer,
+            at,
+            key: key.clone(),
+            value_bytes: value.map(<[u8]>::len),
+            hash: write_hash(writer, key, value),
+        })
     }
 
     /// The sequence number of the last [scheduled](Self::schedule_write) write.

@@ -2,9 +2,9 @@
 
 use std::{sync::Arc, time::Duration};
 
-use rumormill_protocol::{NodeId, choices};
+use rumormill_protocol::NodeId;
 
-use crate::shared_cache::SharedCache;
+use crate::{dictionary::Dictionary, shared_cache::SharedCache};
 
 /// Replaces log10 n in the suspicion timeout once neighbors have confirmed the suspicion. With the default
 /// settings, a node survives a 7 s pause.
@@ -54,6 +54,8 @@ pub struct Config {
     pub fanout: usize,
     /// Whether messages are compressed.
     pub compression: Compression,
+    /// Whether this node writes [patches](crate::patch). It reads them either way.
+    pub patches: bool,
     /// Whether the nodes elect a leader.
     pub election: ElectionMode,
     /// Each member's zone, indexed by node ID. If set, nodes prefer neighbors in their own zone.
@@ -118,13 +120,24 @@ pub enum Peers {
     Uniform,
 }
 
-choices! {
-    /// Compression of large messages.
-    pub enum Compression {
-        /// Compress with zstd.
-        Zstd = "zstd",
-        /// Don't compress.
-        None = "none",
+/// How messages of more than 64 bytes are compressed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Compression {
+    /// Not at all.
+    None,
+    /// With zstd.
+    Zstd,
+    /// With zstd, and with this dictionary if they carry writes. All nodes must have the same one.
+    Dictionary(Arc<Dictionary>),
+}
+
+impl Compression {
+    pub(crate) const fn is_on(&self) -> bool {
+        !matches!(self, Self::None)
+    }
+
+    pub(crate) fn dictionary(&self) -> Option<&Dictionary> {
+        if let Self::Dictionary(dictionary) = self { Some(dictionary) } else { None }
     }
 }
 

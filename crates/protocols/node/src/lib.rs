@@ -26,8 +26,10 @@ use std::sync::Arc;
 use rumormill_protocol::AnySpec;
 
 mod config;
+mod dictionary;
 mod membership;
 mod node;
+pub mod patch;
 mod quorum;
 mod replication;
 mod settings;
@@ -37,6 +39,7 @@ mod util;
 mod wire;
 
 pub use config::{Compression, Config, ElectionMode, Lifeguard, Peers, SyncStrategy};
+pub use dictionary::Dictionary;
 pub use membership::MemberState;
 pub use node::Node;
 pub use quorum::{Ballot, Candidacy, ElectionBody, ElectionMessage, Promises, Proposal, ProposalBody, Votes};
@@ -44,7 +47,7 @@ pub use replication::{
     RECOVERY_TIMEOUT,
     store::{StatePage, VersionList, generation_of},
 };
-pub use settings::{Election, LifeguardMode, NodeSettings, PeersMode};
+pub use settings::{CompressionMode, Election, LifeguardMode, NodeSettings, PeersMode};
 pub use shared_cache::SharedCache;
 pub use wire::{Body, Digest, Hello, IdEncoding, Message, StateChecksum, Update, Wave};
 

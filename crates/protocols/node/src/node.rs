@@ -16,16 +16,10 @@ mod timers;
 use std::{sync::Arc, time::Duration};
 
 use rumormill_protocol::{
-    Channel, Command, ConnectionEvent, Counter, Dot, MessageCategory, NodeId, Output, Protocol, StartParams,
-    Status, StoredState, Time, View,
+    Channel, Command, ConnectionEvent, Counter, DecodeError, Dot, MessageCategory, NodeId, Output, Protocol,
+    StartParams, Status, StoredState, Time, View,
 };
 
-pub(crate) use self::{
-    context::{Context, Stage, Subsystem},
-    divergence::Divergence,
-    links::{LinkSet, Liveness, PeerLinks},
-    stall::StallDetector,
-};
 use crate::{
     config::Config,
     membership::Membership,
@@ -33,6 +27,13 @@ use crate::{
     replication::{LinkChange, LocalWrite, Replication, send_flow_ack, store::WarmBootState},
     sync,
     wire::{Body, Message, Update},
+};
+
+pub(crate) use self::{
+    context::{Context, Stage, Subsystem},
+    divergence::Divergence,
+    links::{LinkSet, Liveness, PeerLinks},
+    stall::StallDetector,
 };
 
 /// How long to keep seed connections after joining, so that our last messages are delivered.
@@ -66,6 +67,10 @@ impl Protocol for Node {
             seeds_due: None,
             wake_at: None,
         }
+    }
+
+    fn decode(&self, bytes: &[u8]) -> Result<Message, DecodeError> {
+        Message::decode_with(bytes, &self.cx.config.compression)
     }
 
     fn handle_message(&mut self, now: Time, from: NodeId, message: Message) {

@@ -1,6 +1,6 @@
 //! The node's scenario settings and presets.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use rumormill_protocol::{
     KeyExpiry, Preset, ProtocolCapabilities, SettingConflict, Settings, SyncStrategyInfo, choices,
@@ -99,8 +99,11 @@ pub struct NodeSettings {
     #[schemars(transform = cluster_wide)]
     pub expire_after: Duration,
     /// Compression of large messages.
-    #[default(Compression::Zstd)]
-    pub compression: Compression,
+    #[default(CompressionMode::Zstd)]
+    pub compression: CompressionMode,
+    /// Whether to send a patch against a key's last whole value, if it is at most a third of the size. Doesn't
+    /// apply to hot keys or to the `full` strategy.
+    pub patches: bool,
     /// Retransmission multiplier. Each node sends a membership update `retransmit_mult` × ⌈log10(nodes +
     /// 1)⌉ times.
     #[default(4)]
@@ -115,6 +118,18 @@ pub struct NodeSettings {
     #[serde(with = "Span::<100, HOUR>")]
     #[schemars(transform = cluster_wide)]
     pub election_lease: Duration,
+}
+
+choices! {
+    /// Compression of large messages.
+    pub enum CompressionMode {
+        /// Compress with zstd.
+        Zstd = "zstd",
+        /// Compress with zstd and a shared 4 kB dictionary, which is trained on the initial state.
+        Dictionary = "dictionary",
+        /// Don't compress.
+        None = "none",
+    }
 }
 
 choices! {
@@ -201,7 +216,14 @@ impl From<&NodeSettings> for Config {
             sync: node.sync,
             sync_interval: if_read(SyncSetting::SyncInterval).sync_interval,
             fanout: if_read(SyncSetting::Fanout).fanout,
-            compression: node.compression,
+            compression: match node.compression {
+                CompressionMode::Zstd => Compression::Zstd,
+                // The content doesn't come from the settings.
+                CompressionMode::Dictionary => Compression::Dictionary(Arc::default()),
+                CompressionMode::None => Compression::None,
+            },
+            // Full state would carry both the base and the patch in every round.
+            patches: node.patches && !node.sync.sends_full_state(),
             retransmit_mult: if_gossiped(SyncSetting::RetransmitMult).retransmit_mult,
             election: match node.election {
                 Election::Off => ElectionMode::Off,
@@ -316,6 +338,7 @@ impl Settings for NodeSettings {
 
     fn capabilities(&self) -> ProtocolCapabilities {
         let definition = self.sync.definition();
+        let uses_dictionary = self.compression == CompressionMode::Dictionary;
         ProtocolCapabilities {
             sync: Some(SyncStrategyInfo {
                 strategy: self.sync.name(),
@@ -335,7 +358,9 @@ impl Settings for NodeSettings {
                 after_leave: Some(self.expire_after.saturating_sub(Duration::from_secs(1)) / 2),
                 ..KeyExpiry::default()
             },
-            uses_zstd: self.compression == Compression::Zstd,
+            uses_zstd: self.compression != CompressionMode::None,
+            uses_dictionary,
+            limitations: uses_dictionary.then_some("Distributing the compression dictionary isn't counted."),
             ..ProtocolCapabilities::default()
         }
     }

@@ -75,6 +75,10 @@ pub(crate) struct NodeArgs {
     /// Sync strategy, which must be the same on all nodes
     #[arg(long, value_name = "NAME", value_parser = values::sync_strategy)]
     sync: Option<SyncStrategy>,
+    /// Compress values with the output of `zstd --train`, which must be the same on all nodes
+    #[arg(long, value_name = "FILE", help_heading = "Protocol")]
+    dictionary: Option<PathBuf>,
+
     /// Set a `node.*` key (see `rumormill keys node`)
     #[arg(long = "set", value_name = "KEY=VALUE", help_heading = "Protocol")]
     settings: Vec<String>,
@@ -82,8 +86,10 @@ pub(crate) struct NodeArgs {
 
 pub(crate) fn run(args: NodeArgs, registry: &Registry) -> Result<u8, Error> {
     let settings = settings(&args, registry)?;
-    let NodeArgs { id, listen, advertise, http, data_dir, key_file, new_cluster, join, .. } = args;
-    let options = Options { id, listen, advertise, data_dir, key_file, new_cluster, join, settings };
+    let NodeArgs { id, listen, advertise, http, data_dir, key_file, new_cluster, join, dictionary, .. } =
+        args;
+    let options =
+        Options { id, listen, advertise, data_dir, key_file, new_cluster, join, settings, dictionary };
 
     let stop = Arc::new(Notify::new());
     let notifier = Arc::clone(&stop);
@@ -151,6 +157,7 @@ fn with_hint(error: &standalone::Error) -> String {
         MissingKey(_) | InvalidKey(_) => {
             "copy the key file from another node, or let `--new-cluster` create a new one"
         }
+        Compression(_) => "remove that setting, and pass `--dictionary FILE` to use a dictionary",
         Locked(_) => "give each node its own `--data-dir`",
         InvalidGeneration(_) => "delete it and start with `--join`, so that the node asks its seeds",
         UnknownGeneration => "pass `--join HOST:PORT`, or `--new-cluster` for the first node",

@@ -30,7 +30,8 @@ pub(crate) const NODE: Menu<'_> = &[
     ("node.lifeguard", 0.3, ANY),
     ("node.gossip_interval", 0.2, "'1s', '50ms'"),
     ("node.rotate_every", 0.2, "'20s', '5s'"),
-    ("node.compression", 0.2, ANY),
+    ("node.compression", 0.3, ANY),
+    ("node.patches", 0.3, "true"),
     ("node.election", 0.3, ANY),
 ];
 
@@ -103,6 +104,16 @@ pub(crate) fn scenarios(fixed: &str, menus: &[Menu<'_>]) -> BoxedStrategy<Scenar
         scenario.set("seed", seed);
         if !matches!(scenario.text("node.sync"), Some("full" | "digest")) {
             scenario.0.remove("node.peers");
+        }
+
+        let state =
+            [("cluster.nodes", 12.0), ("cluster.keys_per_node", 8.0), ("workload.write_bytes", 128.0)];
+        let [nodes, keys, bytes] = state.map(|(key, default)| scenario.number(key).unwrap_or(default));
+        if scenario.text("node.compression") == Some("dictionary")
+            && (nodes * keys * bytes < 10e3 || bytes == 1.0)
+        {
+            // There is too little to train on.
+            scenario.0.remove("node.compression");
         }
         scenario
     });

@@ -84,6 +84,32 @@ fn replicas_end_up_equal_after_overload() {
     });
 }
 
+/// `lost-keys` compares the decoded values with the written ones.
+#[test]
+fn replicas_hold_what_was_written_with_a_dictionary_and_patches() {
+    let fixed = "node.compression = 'dictionary'; node.patches = true; network.loss = 0.02
+        phases.warm_up = '1s'; phases.measure = '25s'; phases.cool_down = '5m'";
+    let cluster = [
+        ("fault", 0.25, ISOLATED_RESTART),
+        ("fidelity", 0.3, "'quic'"),
+        ("node.sync", 1.0, ANY),
+        ("cluster.nodes", 1.0, "7, 12"),
+        ("cluster.boot", 0.2, "'join'"),
+        ("cluster.keys_per_node", 1.0, "4, 150"),
+        ("workload.values", 1.0, ANY),
+        ("workload.write_bytes", 1.0, "400, 1000"),
+        ("workload.change", 1.0, "0.01, 0.05, 0.15"),
+        ("workload.writes_per_second", 1.0, "5, 50"),
+        ("workload.writers", 0.4, "2"),
+        ("workload.delete_fraction", 1.0, "0.05, 0.4"),
+    ];
+    let kinds = |kind: &str| ["restart", "partition", "leave", "crash", "join_storm"].contains(&kind);
+    let scenarios = with_faults(scenarios(fixed, &[NETWORK, &cluster]), 1..=3, &[FAULT], kinds);
+    check("patches", 10, scenarios.prop_map(limit_state), |scenario| {
+        replicas_are_equal(&run(scenario)?.row())
+    });
+}
+
 /// Reduces the keys, and then the values, until the state is quick to simulate and fits a slow link.
 fn limit_state(mut scenario: Scenario) -> Scenario {
     let total =

@@ -10,6 +10,7 @@ mod churn;
 mod clock;
 mod command_line;
 mod compare;
+mod compression;
 mod consistency;
 mod diff;
 mod dry_run;

@@ -15,7 +15,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 use tempfile::{NamedTempFile, tempdir};
 
-use crate::support::{assert_errors, error_message, output, raw_command};
+use crate::support::{REPOSITORY, assert_errors, error_message, output, raw_command};
 
 const TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -262,4 +262,26 @@ fn invalid_options_are_rejected() {
     ]
     .map(|(options, mention)| (format!("node --data-dir n --key-file key {options}"), mention));
     assert_errors("node", &cases.each_ref().map(|(line, mention)| (line.as_str(), *mention)));
+}
+
+#[test]
+fn nodes_with_the_same_dictionary_read_patched_values_and_refuse_others() {
+    let dir = tempdir().expect("a temporary directory");
+    let dictionary = format!("--dictionary {REPOSITORY}/crates/protocols/node/tests/example.dict");
+    let first =
+        Process::start(dir.path(), 1, &format!("--new-cluster --set node.patches=true {dictionary}")).ready();
+    let second =
+        Process::start(dir.path(), 2, &format!("--join {} {dictionary}", first.logged_address("started")))
+            .ready();
+
+    let squares = String::from_iter((0..300).map(|number| format!("{} ", number * number)));
+    for value in [format!("{squares}one"), format!("two{squares}"), "whole".to_owned()] {
+        first.request("PUT", "/kv/k", &value);
+        second.wait_for_value("/kv/1/k", &value);
+        assert_eq!(second.list("/kv").len(), 1);
+    }
+    assert_eq!(first.request("PUT", "/kv/k%00", "forged").0, 400);
+
+    Process::join(dir.path(), 3, &first).wait_for_line("different compression dictionary");
+    first.wait_for_line("different compression dictionary");
 }

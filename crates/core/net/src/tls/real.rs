@@ -2,14 +2,9 @@
 
 use std::sync::Arc;
 
-use super::{
-    certificate_checks::caching_verifier,
-    name_reader::{NameReader, named_node},
-};
-use crate::{Credentials, server_name};
 use ::ring::{hkdf, hmac};
 use quinn_proto::{
-    EndpointConfig, ServerConfig,
+    ConnectionError, EndpointConfig, ServerConfig, TransportErrorCode,
     crypto::rustls::{NoInitialCipherSuite, QuicClientConfig, QuicServerConfig},
 };
 use rcgen::{
@@ -18,7 +13,7 @@ use rcgen::{
 };
 use rumormill_protocol::{NodeId, WIRE_ID_BYTES};
 use rustls::{
-    ClientConfig, RootCertStore,
+    AlertDescription, ClientConfig, RootCertStore,
     client::{Resumption, WebPkiServerVerifier},
     crypto::{CryptoProvider, ring},
     pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer},
@@ -29,6 +24,12 @@ use rustls::{
 };
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
+
+use super::{
+    certificate_checks::caching_verifier,
+    name_reader::{NameReader, named_node},
+};
+use crate::{Credentials, server_name};
 
 /// The ALPN protocol ID for connections between nodes.
 pub const ALPN: &[u8] = b"rumormill/1";
@@ -50,6 +51,7 @@ pub struct Authority {
     clients: Arc<dyn ClientCertVerifier>,
     /// The secret from which token and stateless reset keys are derived.
     secret: hkdf::Prk,
+    alpn: Vec<u8>,
 }
 
 /// The secret from which an [`Authority`] is derived. Whoever has it can act as any node of the cluster.
@@ -115,7 +117,12 @@ impl Authority {
         let servers = WebPkiServerVerifier::builder_with_provider(roots.clone(), provider.clone()).build()?;
         let clients = WebPkiClientVerifier::builder_with_provider(roots, provider.clone()).build()?;
 
-        Ok(Self { issuer: Issuer::new(params, key), provider, servers, clients, secret })
+        Ok(Self { issuer: Issuer::new(params, key), provider, servers, clients, secret, alpn: ALPN.to_vec() })
+    }
+
+    /// Makes handshakes fail unless both nodes have the compression dictionary with this hash.
+    pub fn require_dictionary(&mut self, hash: u64) {
+        self.alpn = [ALPN, format!("+{hash:016x}").as_bytes()].concat();
     }
 
     /// Returns the base configuration for `node`'s endpoint.
@@ -138,7 +145,7 @@ impl Authority {
             .dangerous()
             .with_custom_certificate_verifier(reader.clone())
             .with_no_client_auth();
-        config.alpn_protocols = vec![ALPN.to_vec()];
+        config.alpn_protocols = vec![self.alpn.clone()];
         Ok((Arc::new(config.try_into()?), reader))
     }
 
@@ -180,7 +187,7 @@ impl Authority {
         // Session resumption would save no bytes, and its caches would take 42 KiB per node.
         config.session_storage = Arc::new(NoServerSessionStorage {});
         config.send_tls13_tickets = 0;
-        config.alpn_protocols = vec![ALPN.to_vec()];
+        config.alpn_protocols = vec![self.alpn.clone()];
         Ok(config)
     }
 
@@ -194,9 +201,19 @@ impl Authority {
             .with_webpki_verifier(self.servers.clone())
             .with_client_auth_cert(chain, key)?;
         config.resumption = Resumption::disabled();
-        config.alpn_protocols = vec![ALPN.to_vec()];
+        config.alpn_protocols = vec![self.alpn.clone()];
         Ok(config)
     }
+}
+
+/// Whether a handshake failed because the nodes differ in their wire version or dictionary.
+pub fn is_incompatible(error: &ConnectionError) -> bool {
+    let code = match error {
+        ConnectionError::TransportError(error) => error.code,
+        ConnectionError::ConnectionClosed(close) => close.error_code,
+        _ => return false,
+    };
+    code == TransportErrorCode::crypto(AlertDescription::NoApplicationProtocol.into())
 }
 
 /// Returns the node named in the peer's verified certificate, or `None` unless the certificate has exactly

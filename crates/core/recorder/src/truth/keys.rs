@@ -38,6 +38,8 @@ struct WriterKeys {
     first_retained_generation: usize,
     /// For each key that the run has written, the version from which it exists. `None` after a delete.
     keys: BTreeMap<Key, Option<RequiredVersion>>,
+    /// The hash of the last put to each key, since the writer last came up.
+    values: BTreeMap<Key, u64>,
 }
 
 /// The writes of one generation of a writer.
@@ -87,6 +89,7 @@ impl ExpectedKeys {
             return self.record_delete(dot.writer, request.key.clone());
         }
 
+        writer.values.insert(request.key.clone(), request.hash);
         let earlier = writer.required_version(&request.key, last_initial);
         // This write may supersede the earlier one in flight, so the earlier version only suffices if it has
         // already reached a survivor.
@@ -136,6 +139,7 @@ impl ExpectedKeys {
         let Some(writer) = self.writers.get_mut(node.index()) else { return };
         writer.remaining_stops = writer.remaining_stops.saturating_sub(1);
         writer.stopped_at = Some(at);
+        writer.values.clear();
         writer.ended.push(std::mem::take(&mut writer.current));
         if self.expiry.after_restart {
             writer.first_retained_generation = writer.ended.len();
@@ -176,7 +180,8 @@ impl ExpectedKeys {
         writer.has_announced_leave && self.expiry.after_leave.is_some_and(has_passed)
     }
 
-    /// Counts the live writers' keys that reached a survivor but are missing from `report`.
+    /// Counts the live writers' keys that reached a survivor but are missing from `report`, or lack their last
+    /// value in it.
     pub(crate) fn count_lost(&self, report: &StateReport, truth: &GroundTruth) -> u64 {
         let mut lost = 0;
         for (node, writer) in (0..).map(NodeId).zip(&self.writers) {
@@ -187,7 +192,10 @@ impl ExpectedKeys {
             let held = report.keys.get(&node);
             let unwritten = writer.initial_keys.iter().filter(|key| !writer.keys.contains_key(*key));
             for key in unwritten.chain(writer.keys.keys()) {
-                if held.is_none_or(|held| !held.contains(key)) {
+                // Replicas that all decode or order writes wrongly still agree with each other.
+                let has_wrong_value =
+                    writer.values.get(key).is_some_and(|hash| !report.writes.contains(hash));
+                if has_wrong_value || held.is_none_or(|held| !held.contains(key)) {
                     let required = writer.required_version(key, truth.writes.last_initial(node));
                     lost += u64::from(required.is_some_and(|required| writer.has_survived(required)));
                 }

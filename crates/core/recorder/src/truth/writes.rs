@@ -72,6 +72,8 @@ pub(crate) struct WriteRequest {
     pub(crate) key: Key,
     /// `None` for a delete.
     pub(crate) value_bytes: Option<usize>,
+    /// Its [`write_hash`](rumormill_net::write_hash).
+    pub(crate) hash: u64,
 }
 
 /// A write with its arrivals. Reports from receivers can arrive before the report of the writer.

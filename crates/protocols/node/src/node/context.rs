@@ -167,7 +167,7 @@ impl Context {
             if body.has_no_member_ids() { IdEncoding::FullId } else { self.links.id_encoding(to) };
         // Member indexes don't compress, and trying would dominate the cost of the message.
         let is_short = matches!(body, Body::Updates(_)) && id_encoding != IdEncoding::FullId;
-        let compression = if is_short { Compression::None } else { self.config.compression };
+        let compression = if is_short { Compression::None } else { self.config.compression.clone() };
         self.output(Output::Send {
             to,
             channel,

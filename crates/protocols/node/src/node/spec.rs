@@ -7,7 +7,8 @@ use rumormill_protocol::{
 };
 
 use crate::{
-    Config, Node, NodeSettings, Peers, membership::detector::PERIODS_PER_PROBE, sync::TrafficEstimate,
+    Config, Node, NodeSettings, Peers, config::Compression, dictionary::Dictionary,
+    membership::detector::PERIODS_PER_PROBE, sync::TrafficEstimate,
 };
 
 /// Maximum QUIC ack delay between neighbors. Kept short because it delays loss recovery, and with it every
@@ -37,6 +38,9 @@ impl ProtocolSpec for Node {
             ..Config::from(node)
         };
 
+        if let Some(dictionary) = Dictionary::new(cluster.dictionary.clone()) {
+            config.compression = Compression::Dictionary(dictionary.into());
+        }
         // Consensus uses the gossip interval regardless of the sync strategy.
         if cluster.has_proposals {
             config.gossip_interval = node.gossip_interval;

@@ -9,7 +9,7 @@ use std::{collections::VecDeque, time::Duration};
 use rumormill_protocol::{Dot, Event, Key, RejectReason, Time, Value, is_multi_writer};
 
 use super::{Replication, store::compaction};
-use crate::{node::Context, util::limits::COUNTER_BITS};
+use crate::{node::Context, patch, util::limits::COUNTER_BITS};
 
 /// How long a restarted node holds back new writes while it recovers its earlier ones.
 pub const RECOVERY_TIMEOUT: Duration = Duration::from_secs(10);
@@ -110,12 +110,16 @@ impl Replication {
         if let Some(rejection) = RejectReason::check(&key, value.as_deref().unwrap_or_default()) {
             return cx.emit(rejected(rejection));
         }
+        if patch::is_patch(&key) {
+            return cx.emit(rejected(RejectReason::KeyLength));
+        }
         if value.is_none() && !self.may_exist(cx, &key) {
             return cx.emit(rejected(RejectReason::Absent));
         }
 
         let deletes = value.is_none();
         let entry = match value {
+            Some(value) if cx.config.patches => self.replica.store.write_or_patch(me, floor, key, value),
             Some(value) => self.replica.store.write(me, floor, key, value),
             None => self.replica.store.delete(me, floor, key),
         };

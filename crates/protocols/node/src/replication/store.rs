@@ -14,22 +14,24 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use rumormill_protocol::{Dot, Entry, Key, NodeId, Value, WriteMetadata, is_multi_writer};
 
-pub(crate) use self::{
-    boot::WarmBootState, journal::are_equal, page_estimate::PageEstimate, siblings::MAX_CONTEXT,
-    snapshot::Snapshot, writer_log::WriterLog,
-};
 use self::{
     siblings::{ApplyResult, SharedKeys, StateAfter, loses_context},
     writer_log::LogBuilder,
 };
-pub use self::{state_page::StatePage, version_list::VersionList};
 use crate::{
+    patch,
     shared_cache::SharedCache,
     util::{
         limits::{COUNTER_BITS, MAX_MEMBERS},
         writes_hash,
     },
 };
+
+pub(crate) use self::{
+    boot::WarmBootState, journal::are_equal, page_estimate::PageEstimate, siblings::MAX_CONTEXT,
+    snapshot::Snapshot, writer_log::WriterLog,
+};
+pub use self::{state_page::StatePage, version_list::VersionList};
 
 /// Maximum number of keys per writer. Writes to additional keys are ignored.
 const MAX_KEYS: usize = 1 << 16;
@@ -70,14 +72,10 @@ impl NodeStore {
         }
     }
 
-    /// Total size of a writer's values, excluding compaction markers.
+    /// Total size of a writer's values as a reader sees them, excluding compaction markers.
     pub(crate) fn value_bytes(&self, writer: NodeId) -> usize {
-        self.state
-            .view(writer)
-            .iter()
-            .filter(|entry| !compaction::is_compaction(entry))
-            .map(|entry| entry.value.len())
-            .sum()
+        let values = self.state.view(writer).iter().filter(|entry| !compaction::is_compaction(entry));
+        patch::with_patches(values).map(|(base, patch)| patch::value_bytes(base, patch)).sum()
     }
 
     /// Applies one writer's writes in counter order, and returns whether each was new.
@@ -88,10 +86,7 @@ impl NodeStore {
             return vec![false; writer_entries.len()];
         }
 
-        let keys = self
-            .state
-            .changed_log(writer)
-            .map_or_else(|| self.state.warm_boot_log(writer).len(), |log| log.len());
+        let keys = self.key_count(writer);
         let goes_one_by_one = self.shared_cache.is_some() && writer_entries.len() <= SHARED_STEPS_MAX
             || (JOURNAL_FROM..=MAX_KEYS.saturating_sub(writer_entries.len())).contains(&keys);
         if goes_one_by_one && !writer_entries.iter().any(compaction::is_compaction) {
@@ -233,6 +228,27 @@ impl NodeStore {
     /// Returns `None` if the writer has too many keys, or a forged write has exhausted its counters.
     pub(crate) fn write(&mut self, writer: NodeId, floor: u64, key: Key, value: Value) -> Option<Entry> {
         self.append(writer, floor, key, value, false)
+    }
+
+    /// Like [`write`](Self::write), but writes a patch if that pays off.
+    pub(crate) fn write_or_patch(
+        &mut self,
+        writer: NodeId,
+        floor: u64,
+        key: Key,
+        value: Value,
+    ) -> Option<Entry> {
+        // A base from before a restart may have been superseded without our knowledge. Patches count toward
+        // the key limit, so leave room for new keys.
+        let latest = self.state.view(writer).iter().rfind(|entry| entry.key == key);
+        let base = latest.filter(|base| base.dot.counter > floor && self.key_count(writer) < MAX_KEYS / 2);
+
+        let (key, value) = base.and_then(|base| patch::encode(base, &value)).unwrap_or((key, value));
+        self.write(writer, floor, key, value)
+    }
+
+    fn key_count(&self, writer: NodeId) -> usize {
+        self.state.changed_log(writer).map_or_else(|| self.state.warm_boot_log(writer).len(), |log| log.len())
     }
 
     /// Like [`write`](Self::write), but writes a tombstone.

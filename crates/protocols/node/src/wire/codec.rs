@@ -23,6 +23,7 @@ use self::{
 };
 use crate::{
     config::Compression,
+    dictionary::Dictionary,
     wire::{Body, IdEncoding, Message},
 };
 
@@ -42,9 +43,9 @@ impl Wire for Message {
         Writer { out, id_encoding: self.id_encoding }.put_body(&self.body);
         let payload = out.len() - start;
 
-        if self.compression == Compression::Zstd
+        if self.compression.is_on()
             && payload > COMPRESS_FROM_BYTES
-            && let Some(shorter) = compress_if_smaller(&self.body, &out[start + 1..])
+            && let Some(shorter) = compress_if_smaller(self, &out[start + 1..])
         {
             out.truncate(start);
             out.push((VERSION << VERSION_SHIFT) | (kind << 1) | 1);
@@ -59,6 +60,16 @@ impl Wire for Message {
     }
 
     fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
+        Self::decode_with(bytes, &Compression::Zstd)
+    }
+}
+
+impl Message {
+    /// Like [`Wire::decode`], but uses the dictionary of `compression` if it has one.
+    ///
+    /// # Errors
+    /// If the message is malformed.
+    pub fn decode_with(bytes: &[u8], compression: &Compression) -> Result<Self, DecodeError> {
         let mut reader = Reader::new(bytes);
         let header = reader.u8()?;
         if header >> VERSION_SHIFT != VERSION {
@@ -73,7 +84,11 @@ impl Wire for Message {
             if length > MAX_MESSAGE_BYTES as u64 {
                 return Err(DecodeError::TooLong);
             }
-            let plain = decompressed(reader.take(reader.remaining())?, length as usize)?;
+            let plain = decompressed(
+                reader.take(reader.remaining())?,
+                length as usize,
+                dictionary_for(kind, compression),
+            )?;
             read::body(kind, Reader::new(&plain))?
         };
 
@@ -81,18 +96,25 @@ impl Wire for Message {
     }
 }
 
-/// Compresses `plain`, the encoding of `body`, unless that wouldn't save space.
-fn compress_if_smaller(body: &Body, plain: &[u8]) -> Option<Vec<u8>> {
-    match body {
+/// Compresses `plain`, the encoding of the message's body, unless that wouldn't save space.
+fn compress_if_smaller(message: &Message, plain: &[u8]) -> Option<Vec<u8>> {
+    let dictionary = dictionary_for(kind_of(&message.body), &message.compression);
+    match &message.body {
         Body::Delta { entries, .. } | Body::Rumors(entries) | Body::SparseWrites { entries, .. } => {
             if is_incompressible(entries, plain.len()) {
                 None
             } else {
-                compressed_batch(plain)
+                compressed_batch(plain, dictionary)
             }
         }
-        _ => compressed(plain, plain.len()),
+        _ => compressed(plain, dictionary),
     }
+}
+
+/// A dictionary is trained on values, so only messages with writes use it.
+fn dictionary_for(kind: u8, compression: &Compression) -> Option<&Dictionary> {
+    let has_writes = matches!(kind, kind::DELTA | kind::RUMORS | kind::SPARSE_WRITES | kind::FULL_STATE);
+    compression.dictionary().filter(|_| has_writes)
 }
 
 /// Message kind codes, in the range 0 to 31.

@@ -46,8 +46,12 @@ impl Rig {
     fn new(settings: u8) -> Self {
         let mut configs = Config::for_all_strategies();
         let strategy = configs.swap_remove(usize::from(settings & 15) % configs.len());
-        let config =
-            Config { compression: Compression::None, rotate_every: Duration::from_secs(20), ..strategy };
+        let config = Config {
+            compression: Compression::None,
+            patches: settings >> 5 & 1 == 1,
+            rotate_every: Duration::from_secs(20),
+            ..strategy
+        };
         let start = StartParams { me: NodeId(0), address: contact(0).address, generation: 0, seed: 7 };
         let mut rig = Self {
             node: Node::new(&Arc::new(config), &start, Time::ZERO),
@@ -115,8 +119,8 @@ impl Rig {
             }
             5 => {
                 let key = Arc::from(format!("k{}", peer.0));
-                self.node
-                    .handle_command(self.now, Command::Put { request_id: 1, key, value: Arc::from([9; 20]) });
+                let value = (0..100).chain([operation]).collect();
+                self.node.handle_command(self.now, Command::Put { request_id: 1, key, value });
                 self.drain(0);
             }
             6 => self.advance(Duration::from_millis(u64::from(peer.0) * 50)),
@@ -138,6 +142,10 @@ impl Rig {
         let message = Message { id_encoding: IdEncoding::FullId, compression: Compression::None, body };
         self.node.handle_message(self.now, from, message);
         self.drain(items);
+
+        let state = self.node.view().stored_state().expect("the node has a store");
+        let mut entries = state.logs.iter().flat_map(|(_, log)| log.iter());
+        assert!(entries.all(|entry| !entry.key.ends_with('\0')), "a reader sees a patch");
     }
 
     /// Advances the clock and fires the timers that are due, possibly late.

@@ -8,7 +8,7 @@ use rumormill_scenario::FaultKind;
 use super::*;
 
 fn write(recorder: &mut Recorder, at: u64, dot: Dot, receivers: &[u32]) {
-    let number = recorder.schedule_write(dot.writer, ms(at), &"k0".into(), Some(128));
+    let number = recorder.schedule_write(dot.writer, ms(at), &"k0".into(), Some(&[0; 128]));
     feed(recorder, &[(at, dot.writer.0, wrote(number, dot))]);
     for &node in receivers {
         feed(recorder, &[(at, node, Event::Applied(dot))]);

@@ -124,7 +124,7 @@ fn a_leave_is_not_awaited_at_nodes_that_never_knew_the_member() {
 #[test]
 fn a_new_node_must_get_all_writes_and_its_initial_ones_do_not_count() {
     let mut recorder = join_storm();
-    recorder.schedule_write(NodeId(0), ms(1_900), &"k0".into(), Some(128));
+    recorder.schedule_write(NodeId(0), ms(1_900), &"k0".into(), Some(&[0; 128]));
     feed(
         &mut recorder,
         &[
@@ -165,7 +165,7 @@ fn undelivered_writes_to_a_new_node_are_timed_from_its_join() {
     let mut recorder = join_storm();
     assert_eq!(result(&recorder).metrics.number(metric::UNDELIVERED_NEW), Some(0.0));
     for (number, at) in [(1, 1_900), (2, 3_000), (3, 4_000)] {
-        recorder.schedule_write(NodeId(0), ms(at), &"k0".into(), Some(128));
+        recorder.schedule_write(NodeId(0), ms(at), &"k0".into(), Some(&[0; 128]));
         feed(&mut recorder, &[(at, 0, wrote(number, dot(0, number)))]);
         // A protocol without state spreads each write separately.
         feed(&mut recorder, &[(at, 1, Event::Received(dot(0, number)))]);

@@ -14,7 +14,7 @@ fn shared_writes(reports: &[(Dot, Dot)]) -> Run {
     let d = dot(2, 1);
     let mut recorder = recorder(&[]);
     for (writer, at) in [(0, 2_000), (1, 2_001), (1, 2_200), (2, 2_150)] {
-        recorder.schedule_write(NodeId(writer), ms(at), &"@h0".into(), Some(128));
+        recorder.schedule_write(NodeId(writer), ms(at), &"@h0".into(), Some(&[0; 128]));
     }
 
     feed(
@@ -68,7 +68,7 @@ fn causality_does_not_depend_on_clocks() {
     let b = dot(1, 1);
     let mut recorder = recorder(&[]);
     for (writer, at) in [(0, 2_050), (1, 2_010)] {
-        recorder.schedule_write(NodeId(writer), ms(at), &"@h0".into(), Some(128));
+        recorder.schedule_write(NodeId(writer), ms(at), &"@h0".into(), Some(&[0; 128]));
     }
     feed(&mut recorder, &[(2_000, 1, Event::Applied(a)), (2_010, 1, wrote(2, b)), (2_050, 0, wrote(1, a))]);
     let found = result(&recorder);
@@ -90,7 +90,7 @@ fn a_lost_write_conflicts_with_nothing() {
     let concurrent = |faults: &[(FaultKind, u32)], then: &dyn Fn(&mut Recorder)| {
         let mut recorder = faulty(faults);
         for writer in [0, 1] {
-            recorder.schedule_write(NodeId(writer), ms(2_000), &"@h0".into(), Some(128));
+            recorder.schedule_write(NodeId(writer), ms(2_000), &"@h0".into(), Some(&[0; 128]));
         }
         let events = [(2_000, 0, wrote(1, a)), (2_000, 1, wrote(2, b)), (2_100, 2, Event::Applied(a))];
         feed(&mut recorder, &events);

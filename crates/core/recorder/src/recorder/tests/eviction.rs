@@ -18,7 +18,7 @@ fn random_run(seed: u64, is_ordered: bool, should_evict: bool) -> Recorder {
     let mut arrived = [[0; 4]; 2];
     for (counter, at) in (1..).zip((0..10_000).step_by(100)) {
         for writer in 0..2 {
-            let number = recorder.schedule_write(NodeId(writer), ms(at), &"k0".into(), Some(128));
+            let number = recorder.schedule_write(NodeId(writer), ms(at), &"k0".into(), Some(&[0; 128]));
             let write = dot(writer, counter);
             events.push((at, writer, wrote(number, write)));
             for node in (0..4).filter(|&node| node != writer) {
@@ -75,7 +75,7 @@ fn a_long_run_has_few_open_writes_even_if_nodes_miss_some() {
     let truth = GroundTruth::new(3, 0, ms(0)..ms(10_000_000), vec![BOOTED; 3], Vec::new());
     let mut recorder = Recorder::with_truth(&SCENARIO, InitialState::default(), truth);
     for at in (0..10_000_000).step_by(500) {
-        let number = recorder.schedule_write(NodeId(0), ms(at), &"k0".into(), Some(128));
+        let number = recorder.schedule_write(NodeId(0), ms(at), &"k0".into(), Some(&[0; 128]));
         feed(
             &mut recorder,
             &[(at, 0, wrote(number, dot(0, number))), (at + 1, 1, Event::Received(dot(0, number)))],

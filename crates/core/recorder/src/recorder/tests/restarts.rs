@@ -89,7 +89,7 @@ fn a_restarted_node_must_be_known_to_others_that_restarted_before() {
 #[test]
 fn a_restarted_node_has_all_data_when_the_last_older_write_arrives() {
     let mut recorder = faulty(&[(FaultKind::Restart, 2)]);
-    recorder.schedule_write(NodeId(0), ms(2_000), &"k0".into(), Some(128));
+    recorder.schedule_write(NodeId(0), ms(2_000), &"k0".into(), Some(&[0; 128]));
     feed(&mut recorder, &[(2_000, 0, wrote(1, dot(0, 1)))]);
     feed(&mut recorder, &[1, 2].map(|node| (2_100, node, Event::Applied(dot(0, 1)))));
 
@@ -107,7 +107,7 @@ fn a_restarted_node_has_all_data_when_the_last_older_write_arrives() {
 #[test]
 fn a_restarted_node_must_get_earlier_writes_again() {
     let mut recorder = faulty(&[(FaultKind::Restart, 2)]);
-    recorder.schedule_write(NodeId(0), ms(2_000), &"k0".into(), Some(128));
+    recorder.schedule_write(NodeId(0), ms(2_000), &"k0".into(), Some(&[0; 128]));
     feed(
         &mut recorder,
         &[
@@ -138,7 +138,7 @@ fn a_restarted_node_must_get_earlier_writes_again() {
 fn restarted_node_is_measured_only_after_catching_up() {
     let mut recorder = faulty(&[(FaultKind::Restart, 2)]);
     for at in [2_000, 5_500, 7_000, 8_000] {
-        recorder.schedule_write(NodeId(0), ms(at), &"k0".into(), Some(128));
+        recorder.schedule_write(NodeId(0), ms(at), &"k0".into(), Some(&[0; 128]));
     }
     feed(
         &mut recorder,

@@ -16,7 +16,7 @@ fn throughput(recorder: &Recorder) -> Run {
 fn steady_workload(arrival: impl Fn(u64) -> u64) -> Recorder {
     let mut recorder = recorder(&[]);
     for at in (0..11_000).step_by(10) {
-        let number = recorder.schedule_write(NodeId(0), ms(at), &format!("k{at}").into(), Some(128));
+        let number = recorder.schedule_write(NodeId(0), ms(at), &format!("k{at}").into(), Some(&[0; 128]));
         feed(&mut recorder, &[(at, 0, wrote(number, dot(0, number)))]);
         if ms(arrival(at)) < END {
             feed(&mut recorder, &[1, 2].map(|node| (arrival(at), node, Event::Applied(dot(0, number)))));
@@ -62,7 +62,7 @@ fn high_but_steady_latency_is_not_a_backlog() {
 fn only_a_replaced_write_that_never_arrived_is_superseded() {
     let mut recorder = recorder(&[]);
     for (at, key) in [(2_000, "k0"), (2_010, "k1"), (2_020, "k0")] {
-        let number = recorder.schedule_write(NodeId(0), ms(at), &key.into(), Some(128));
+        let number = recorder.schedule_write(NodeId(0), ms(at), &key.into(), Some(&[0; 128]));
         feed(&mut recorder, &[(at, 0, wrote(number, dot(0, number)))]);
     }
     feed(&mut recorder, &[1, 2, 3].map(|number| (2_100, 1, Event::Applied(dot(0, number)))));
@@ -82,11 +82,11 @@ fn a_write_is_late_unless_a_fault_explains_it() {
     let mut recorder = faulty(&[(FaultKind::Pause, 1)]);
     recorder.begin_fault(0, ms(2_000));
     for (writer, issued_at) in [(0, 2_100), (0, 2_101), (1, 2_900)] {
-        let number = recorder.schedule_write(NodeId(writer), ms(2_000), &"k0".into(), Some(128));
+        let number = recorder.schedule_write(NodeId(writer), ms(2_000), &"k0".into(), Some(&[0; 128]));
         feed(&mut recorder, &[(issued_at, writer, wrote(number, dot(writer, number)))]);
     }
     assert_eq!(throughput(&recorder).details.late_writes, 1);
-    recorder.schedule_write(NodeId(2), ms(3_000), &"k0".into(), Some(128));
+    recorder.schedule_write(NodeId(2), ms(3_000), &"k0".into(), Some(&[0; 128]));
     assert_eq!(throughput(&recorder).details.late_writes, 2, "its node never issued it");
 }
 
@@ -115,7 +115,7 @@ fn a_continued_recorder_ignores_the_writes_of_the_earlier_run() {
     let earlier = steady_workload(|at| at + 5).continued_state(END).earlier_runs;
     let mut recorder = recorder(&[]);
     recorder.continue_after(&earlier);
-    let number = recorder.schedule_write(NodeId(0), ms(2_000), &"k0".into(), Some(128));
+    let number = recorder.schedule_write(NodeId(0), ms(2_000), &"k0".into(), Some(&[0; 128]));
     assert_eq!(number, 1_101);
 
     feed(

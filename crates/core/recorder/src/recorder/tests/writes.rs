@@ -10,7 +10,7 @@ use super::*;
 fn write_latency_counts_from_the_scheduled_time_at_each_other_node() {
     let mut recorder = recorder(&[]);
     for at in [900, 2_000, 3_000] {
-        recorder.schedule_write(NodeId(0), ms(at), &"k0".into(), Some(128));
+        recorder.schedule_write(NodeId(0), ms(at), &"k0".into(), Some(&[0; 128]));
     }
     assert!(!recorder.is_settled());
 
@@ -65,8 +65,8 @@ fn write_latency_counts_from_the_scheduled_time_at_each_other_node() {
 #[test]
 fn an_overwritten_write_arrives_with_its_successor() {
     let mut recorder = recorder(&[]);
-    recorder.schedule_write(NodeId(0), ms(2_000), &"k0".into(), Some(128));
-    recorder.schedule_write(NodeId(0), ms(2_100), &"k0".into(), Some(128));
+    recorder.schedule_write(NodeId(0), ms(2_000), &"k0".into(), Some(&[0; 128]));
+    recorder.schedule_write(NodeId(0), ms(2_100), &"k0".into(), Some(&[0; 128]));
     feed(
         &mut recorder,
         &[
@@ -99,7 +99,7 @@ fn an_overwritten_write_arrives_with_its_successor() {
 fn a_write_lost_with_its_writer_is_not_unconverged() {
     for (reached, unconverged) in [(0, 0), (1, 1)] {
         let mut recorder = faulty(&[(FaultKind::Crash, 0)]);
-        recorder.schedule_write(NodeId(0), ms(2_000), &"k0".into(), Some(128));
+        recorder.schedule_write(NodeId(0), ms(2_000), &"k0".into(), Some(&[0; 128]));
         feed(&mut recorder, &[(2_000, 0, wrote(1, dot(0, 1)))]);
         recorder.begin_fault(0, ms(2_001));
         inspect(&mut recorder, 1, [Status::Dead, Status::Alive, Status::Alive], reached);
@@ -117,7 +117,7 @@ fn a_write_of_a_restarted_node_that_all_others_ignore_is_unconverged() {
     let mut recorder = faulty(&[(FaultKind::Restart, 0)]);
     recorder.begin_fault(0, ms(2_000));
     recorder.end_fault(0, ms(3_000));
-    recorder.schedule_write(NodeId(0), ms(4_000), &"k0".into(), Some(128));
+    recorder.schedule_write(NodeId(0), ms(4_000), &"k0".into(), Some(&[0; 128]));
     feed(&mut recorder, &[(4_000, 0, wrote(1, dot(0, 1)))]);
     assert_eq!(result(&recorder).metrics.count(metric::UNDELIVERED), 1);
 }
@@ -126,7 +126,7 @@ fn a_write_of_a_restarted_node_that_all_others_ignore_is_unconverged() {
 fn node_is_an_expected_receiver_until_it_goes_down() {
     let mut recorder = faulty(&[(FaultKind::Crash, 2)]);
     for at in [2_000, 5_000] {
-        recorder.schedule_write(NodeId(0), ms(at), &"k0".into(), Some(128));
+        recorder.schedule_write(NodeId(0), ms(at), &"k0".into(), Some(&[0; 128]));
     }
     let written = [(2_000, 0, wrote(1, dot(0, 1))), (2_100, 1, Event::Applied(dot(0, 1)))];
     feed(&mut recorder, &written);
@@ -146,7 +146,7 @@ fn node_is_an_expected_receiver_until_it_goes_down() {
 fn each_scheduled_write_is_issued_rejected_or_unissued() {
     let mut recorder = faulty(&[(FaultKind::Crash, 2)]);
     for (writer, at) in [(0, 900), (0, 2_000), (0, 3_000), (1, 3_000), (2, 3_500), (2, 3_600)] {
-        recorder.schedule_write(NodeId(writer), ms(at), &"k0".into(), Some(128));
+        recorder.schedule_write(NodeId(writer), ms(at), &"k0".into(), Some(&[0; 128]));
     }
     feed(
         &mut recorder,
@@ -177,7 +177,7 @@ fn each_scheduled_write_is_issued_rejected_or_unissued() {
 fn without_an_ordered_log_each_write_counts_separately() {
     let mut recorder = recorder(&[]);
     for (number, at) in [(1, 2_000), (2, 3_000), (3, 4_000)] {
-        recorder.schedule_write(NodeId(0), ms(at), &"k0".into(), Some(128));
+        recorder.schedule_write(NodeId(0), ms(at), &"k0".into(), Some(&[0; 128]));
         feed(
             &mut recorder,
             &[(at, 0, wrote(number, dot(0, number))), (at + 100, 1, Event::Received(dot(0, number)))],
@@ -205,7 +205,7 @@ fn without_an_ordered_log_each_write_counts_separately() {
 fn a_rejected_write_is_not_confused_with_the_next_one() {
     let mut recorder = recorder(&[]);
     for at in [2_000, 3_000] {
-        recorder.schedule_write(NodeId(0), ms(at), &"k0".into(), Some(128));
+        recorder.schedule_write(NodeId(0), ms(at), &"k0".into(), Some(&[0; 128]));
     }
     feed(
         &mut recorder,

@@ -87,7 +87,7 @@ impl<'a> LogView<'a> {
     }
 
     /// Iterates over the current writes in counter order.
-    pub(crate) fn iter(self) -> impl DoubleEndedIterator<Item = &'a Entry> {
+    pub(crate) fn iter(self) -> impl DoubleEndedIterator<Item = &'a Entry> + Clone {
         self.within(0..self.end())
     }
 
@@ -118,7 +118,7 @@ impl<'a> LogView<'a> {
         }
     }
 
-    fn within(self, positions: Range<usize>) -> impl DoubleEndedIterator<Item = &'a Entry> {
+    fn within(self, positions: Range<usize>) -> impl DoubleEndedIterator<Item = &'a Entry> + Clone {
         positions.filter_map(move |position| self.current(position))
     }
 

@@ -122,9 +122,9 @@ impl Snapshot {
         overlay(boot_logs.map(|log| (log[0].dot.writer, log)), changed).filter(|(_, log)| !log.is_empty())
     }
 
-    /// Exposes all logs so that the harness can compare replicas.
+    /// Exposes all logs to a reader, such as the harness when it compares replicas.
     pub(crate) fn stored_state(&self) -> StoredState<'_> {
-        let logs = self.changed.iter().map(|(writer, log)| (*writer, Cow::Borrowed(&log[..]))).collect();
+        let logs = self.changed.iter().map(|(writer, log)| (*writer, Cow::Borrowed(log.decoded()))).collect();
         StoredState { boot: self.boot.as_ref().map(|boot| &boot.warm), logs }
     }
 

@@ -11,6 +11,7 @@ use rumormill_protocol::{Entry, Key, varint_len};
 
 use super::journal::{Journal, LogView};
 use crate::{
+    patch,
     util::writes_hash,
     wire::{FULL_ID_BYTES, IdEncoding, key_header, member_id_bytes},
 };
@@ -28,6 +29,8 @@ pub(crate) struct WriterLog {
     /// The result of [`writes_hash`].
     hash: u64,
     content_hash: OnceLock<u64>,
+    /// The writes with their patches applied, or `None` if there are no patches.
+    decoded: OnceLock<Option<Box<[Entry]>>>,
     /// The log that another node in this process got by applying one more write, for others to reuse.
     next: Mutex<Weak<Self>>,
 }
@@ -52,6 +55,7 @@ impl WriterLog {
             len: entries.len(),
             storage: Storage::Base { entries: entries.into(), journal: OnceLock::new() },
             content_hash: OnceLock::new(),
+            decoded: OnceLock::new(),
             next: Mutex::default(),
         }
     }
@@ -93,6 +97,7 @@ impl WriterLog {
             mentions: self.mentions + mentions(added) - mentions(removed),
             hash: self.hash.wrapping_add(writes_hash(added)).wrapping_sub(writes_hash(removed)),
             content_hash: OnceLock::new(),
+            decoded: OnceLock::new(),
             next: Mutex::default(),
         })
     }
@@ -160,6 +165,12 @@ impl WriterLog {
     /// The counter of the last write.
     pub(crate) const fn version(&self) -> u64 {
         self.version
+    }
+
+    /// The writes as a reader sees them.
+    pub(crate) fn decoded(&self) -> &[Entry] {
+        let decode = || self.iter().any(|entry| patch::is_patch(&entry.key)).then(|| patch::apply_all(self));
+        self.decoded.get_or_init(decode).as_deref().unwrap_or(self)
     }
 
     /// A hash of all writes.

@@ -106,7 +106,7 @@ mod tests {
                 let (entries, body) = batch(count, value_bytes, |byte| byte);
                 let is_skipped = is_incompressible(&entries, body.len());
                 assert!(is_skipped || count > 1 && value_bytes < 1_000, "{count} × {value_bytes} B");
-                assert!(!is_skipped || compressed(&body, body.len()).is_none(), "{count} × {value_bytes} B");
+                assert!(!is_skipped || compressed(&body, None).is_none(), "{count} × {value_bytes} B");
             }
         }
     }

@@ -288,8 +288,7 @@ fn batches_of_text_and_of_binary_records_are_compressed() {
                 Body::Rumors((1..=count).map(|counter| entry(1, counter, 0, values(random))).collect());
             let mut plain = Vec::new();
             Writer { out: &mut plain, id_encoding: IdEncoding::FullId }.put_body(&body);
-            shortest_bytes +=
-                1 + compressed(&plain, plain.len()).map_or(plain.len(), |shorter| shorter.len());
+            shortest_bytes += 1 + compressed(&plain, None).map_or(plain.len(), |shorter| shorter.len());
 
             let message = Message { id_encoding: IdEncoding::FullId, compression: Compression::Zstd, body };
             sent_bytes += message.encode(&mut Vec::new()).compressed;

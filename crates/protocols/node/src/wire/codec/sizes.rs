@@ -17,7 +17,7 @@ use rumormill_protocol::{Dot, Entry, MessageSizes, Wire, length, varint_len};
 use super::{COMPRESS_FROM_BYTES, write::Writer};
 use crate::{
     StatePage,
-    config::Compression,
+    dictionary::Dictionary,
     replication::store::PageEstimate,
     util::mix2,
     wire::{Body, Digest, IdEncoding, Message},
@@ -43,22 +43,21 @@ thread_local! {
 struct SavedBytes {
     entry: Entry,
     id_encoding: IdEncoding,
+    dictionary_hash: u64,
     bytes: usize,
 }
 
 pub(super) fn sizes(message: &Message) -> MessageSizes {
     if let Body::FullState(page) = &message.body
-        && message.compression == Compression::Zstd
+        && message.compression.is_on()
         && page.estimate().is_none()
     {
-        return page_sizes(page, message.id_encoding);
+        return page_sizes(page, message);
     }
 
     let payload = 1 + body_bytes(message);
-    let compressed = match message.compression {
-        Compression::Zstd if payload > COMPRESS_FROM_BYTES => compressed_bytes(message, payload),
-        _ => payload,
-    };
+    let is_compressed = message.compression.is_on() && payload > COMPRESS_FROM_BYTES;
+    let compressed = if is_compressed { compressed_bytes(message, payload) } else { payload };
     MessageSizes { payload, compressed }
 }
 
@@ -80,16 +79,16 @@ fn compressed_bytes(message: &Message, payload: usize) -> usize {
         Body::Delta { entries, .. } | Body::Rumors(entries) | Body::SparseWrites { entries, .. }
             if entries.len() == 1 =>
         {
-            payload - saved_bytes(&entries[0], message.id_encoding).min(payload - 1)
+            payload - saved_bytes(&entries[0], message).min(payload - 1)
         }
         Body::FullState(page) => {
-            let bytes = payload as f64 * estimated_ratio(page, message.id_encoding);
+            let bytes = payload as f64 * estimated_ratio(page, message);
             (bytes.round() as usize).clamp(1, payload)
         }
         Body::Digest(Digest { first, end, versions }) | Body::Versions(Digest { first, end, versions }) => {
             let estimate = versions.compressed_bytes(message.id_encoding, |versions| {
                 let body = Body::Digest(Digest { first: *first, end: *end, versions });
-                measure_by_encoding(&Message { body, ..*message }).compressed
+                measure_by_encoding(&with_body(message, body)).compressed
             });
             estimate.map_or_else(|| measure_by_encoding(message).compressed, |bytes| bytes.clamp(1, payload))
         }
@@ -104,33 +103,34 @@ fn measure_by_encoding(message: &Message) -> MessageSizes {
     })
 }
 
-fn estimated_ratio(page: &StatePage, id_encoding: IdEncoding) -> f64 {
+fn estimated_ratio(page: &StatePage, like: &Message) -> f64 {
     match page.estimate() {
-        None => ratio(page, id_encoding),
-        Some(PageEstimate::Sample(sample)) => ratio(sample, id_encoding),
-        Some(PageEstimate::Boot) => boot_ratio(page, id_encoding),
+        None => ratio(page, like),
+        Some(PageEstimate::Sample(sample)) => ratio(sample, like),
+        Some(PageEstimate::Boot) => boot_ratio(page, like),
         Some(PageEstimate::CorrectedBoot { sample, probability }) => {
-            let change = ratio(sample, id_encoding) - boot_ratio(sample, id_encoding);
-            boot_ratio(page, id_encoding) + change / probability
+            let change = ratio(sample, like) - boot_ratio(sample, like);
+            boot_ratio(page, like) + change / probability
         }
     }
 }
 
 /// Returns a page's compressed size as a fraction of its uncompressed size.
-fn ratio(page: &StatePage, id_encoding: IdEncoding) -> f64 {
-    let sizes = page_sizes(page, id_encoding);
+fn ratio(page: &StatePage, like: &Message) -> f64 {
+    let sizes = page_sizes(page, like);
     sizes.compressed as f64 / sizes.payload as f64
 }
 
-fn boot_ratio(page: &StatePage, id_encoding: IdEncoding) -> f64 {
-    let sizes = page.sizes_at_warm_boot(id_encoding, |page| page_sizes(page, id_encoding));
+fn boot_ratio(page: &StatePage, like: &Message) -> f64 {
+    let sizes = page.sizes_at_warm_boot(like.id_encoding, |page| page_sizes(page, like));
     sizes.compressed as f64 / sizes.payload as f64
 }
 
-/// Returns a page's exact sizes with zstd.
-fn page_sizes(page: &StatePage, id_encoding: IdEncoding) -> MessageSizes {
-    let Some(content_hash) = page.content_hash() else { return encode_page(page, id_encoding) };
-    let key = match id_encoding {
+/// Returns a page's exact sizes if it is encoded `like` this message.
+fn page_sizes(page: &StatePage, like: &Message) -> MessageSizes {
+    let Some(content_hash) = page.content_hash() else { return encode_page(page, like) };
+    let content_hash = content_hash ^ dictionary_hash(like);
+    let key = match like.id_encoding {
         IdEncoding::FullId => content_hash,
         IdEncoding::Indexed(length) => mix2(content_hash, u64::from(length)),
     };
@@ -142,46 +142,54 @@ fn page_sizes(page: &StatePage, id_encoding: IdEncoding) -> MessageSizes {
             return sizes;
         }
 
-        let sizes = encode_page(page, id_encoding);
+        let sizes = encode_page(page, like);
         slot.rotate_right(1);
         slot[0] = Some((key, sizes));
         sizes
     })
 }
 
-fn encode_page(page: &StatePage, id_encoding: IdEncoding) -> MessageSizes {
-    measure_by_encoding(&Message {
-        id_encoding,
-        compression: Compression::Zstd,
-        body: Body::FullState(page.clone()),
-    })
+fn encode_page(page: &StatePage, like: &Message) -> MessageSizes {
+    measure_by_encoding(&with_body(like, Body::FullState(page.clone())))
 }
 
-fn saved_bytes(entry: &Entry, id_encoding: IdEncoding) -> usize {
+fn with_body(like: &Message, body: Body) -> Message {
+    Message { id_encoding: like.id_encoding, compression: like.compression.clone(), body }
+}
+
+/// Part of every cache key, because a thread may run clusters with different dictionaries.
+fn dictionary_hash(message: &Message) -> u64 {
+    message.compression.dictionary().map_or(0, Dictionary::hash)
+}
+
+fn saved_bytes(entry: &Entry, like: &Message) -> usize {
+    let dictionary_hash = dictionary_hash(like);
     let Dot { writer, counter } = entry.dot;
     // The writer's encoding doesn't depend on the number of initial members, so normalize it for a better hit
     // rate.
-    let is_short = matches!(id_encoding, IdEncoding::Indexed(length) if writer.0 < length);
+    let is_short = matches!(like.id_encoding, IdEncoding::Indexed(length) if writer.0 < length);
     let id_encoding = if is_short { IdEncoding::Indexed(u32::MAX) } else { IdEncoding::FullId };
 
     let slot = (mix2(u64::from(writer.0), counter) ^ u64::from(is_short)) as usize % CACHED_WRITES;
     SAVED.with_borrow_mut(|cache| {
         cache.resize_with(CACHED_WRITES, || None);
         match &cache[slot] {
-            Some(known) if known.entry == *entry && known.id_encoding == id_encoding => known.bytes,
+            Some(known)
+                if known.entry == *entry
+                    && known.id_encoding == id_encoding
+                    && known.dictionary_hash == dictionary_hash =>
+            {
+                known.bytes
+            }
             _ => {
-                let bytes = saved_bytes_alone(entry, id_encoding);
-                cache[slot] = Some(SavedBytes { entry: entry.clone(), id_encoding, bytes });
+                let body = Body::Delta { complete: true, entries: vec![entry.clone()] };
+                let sizes = measure_by_encoding(&Message { id_encoding, ..with_body(like, body) });
+                let bytes = sizes.payload - sizes.compressed;
+                cache[slot] = Some(SavedBytes { entry: entry.clone(), id_encoding, dictionary_hash, bytes });
                 bytes
             }
         }
     })
-}
-
-fn saved_bytes_alone(entry: &Entry, id_encoding: IdEncoding) -> usize {
-    let body = Body::Delta { complete: true, entries: vec![entry.clone()] };
-    let sizes = measure_by_encoding(&Message { id_encoding, compression: Compression::Zstd, body });
-    sizes.payload - sizes.compressed
 }
 
 #[cfg(test)]
@@ -192,6 +200,7 @@ mod tests {
     use rumormill_protocol::{NodeId, Status, WriteMetadata};
 
     use super::*;
+    use crate::config::Compression;
     use crate::{
         membership::MemberState,
         wire::{Hello, StateChecksum, Update},

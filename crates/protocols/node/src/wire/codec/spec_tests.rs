@@ -8,8 +8,10 @@ use rumormill_protocol::{
 
 use crate::{
     config::{Compression, Config},
+    dictionary::Dictionary,
     membership::{MemberState, state_hash},
     node::Context,
+    patch,
     quorum::{Ballot, Candidacy, ElectionBody, ElectionMessage, Promises, Proposal, ProposalBody, Votes},
     replication::store::{NodeStore, WarmBootState},
     wire::{Body, Digest, Hello, IdEncoding, Message, StateChecksum, Update, Wave},
@@ -242,4 +244,27 @@ fn minimal_peer_messages_match_the_encoder() {
         Message { id_encoding: IdEncoding::FullId, compression: Compression::None, body }.encode(&mut bytes);
         assert_eq!(vector(label), bytes, "{label}");
     }
+}
+
+#[test]
+fn the_vectors_for_dictionaries_and_patches_decode() {
+    let vector = |name| {
+        SPEC.split_once(&format!("| {name}")).and_then(|(_, rest)| rest.split('`').nth(1)).expect("a row")
+    };
+    let dictionary = Dictionary::new(include_bytes!("../../../tests/example.dict").to_vec()).expect("valid");
+    assert_eq!(format!("{:016x}", dictionary.hash()), vector("dictionary hash"));
+
+    let value = vector("base value");
+    let base = Entry {
+        dot: Dot { writer: NodeId(1), counter: 7 },
+        key: "k".into(),
+        value: value.as_bytes().into(),
+        metadata: WriteMetadata::default(),
+    };
+    let delta =
+        Message::decode_with(&bytes(vector("complete DELTA")), &Compression::Dictionary(dictionary.into()));
+    assert_eq!(delta.expect("valid").body, Body::Delta { complete: true, entries: vec![base.clone()] });
+
+    let patched = patch::decode(&base, &bytes(vector("patch that")));
+    assert_eq!(patched.as_deref(), Some(value.replace("40", "75").as_bytes()));
 }

@@ -1,0 +1,65 @@
+//! Trains a zstd dictionary on the initial state, as an operator would on a snapshot of the data.
+
+use std::collections::BTreeSet;
+
+use rumormill_protocol::{NodeId, Value, mix, units};
+use rumormill_scenario::Scenario;
+
+use super::entries;
+use crate::Error;
+
+pub(super) const DICTIONARY_BYTES: usize = 4_096;
+
+/// With less data, the dictionary would be a copy of the state.
+const SAMPLE_BYTES_MIN: usize = 2 * DICTIONARY_BYTES;
+const SAMPLES_MIN: usize = 10;
+
+/// More data takes longer without improving the dictionary.
+const SAMPLE_BYTES_MAX: usize = 2 << 20;
+
+/// Checks that all nodes or none use a dictionary, and that there is enough data for one.
+pub(crate) fn check(scenario: &Scenario) -> Result<(), Error> {
+    let uses_dictionary = scenario.node.capabilities.uses_dictionary;
+    if scenario.groups.iter().any(|group| group.node.capabilities.uses_dictionary != uses_dictionary) {
+        return Err(Error::input("nodes with and without a dictionary can't talk to each other")
+            .hint("remove `group.node.compression`"));
+    }
+    if !uses_dictionary {
+        return Ok(());
+    }
+
+    let samples = samples(scenario);
+    let bytes: usize = samples.iter().map(|value| value.len()).sum();
+    if samples.len() < SAMPLES_MIN || bytes < SAMPLE_BYTES_MIN || train(scenario).is_none() {
+        let problem = format!(
+            "the initial state is too small to train a dictionary: {} distinct values with {}",
+            samples.len(),
+            units::bytes(bytes as f64)
+        );
+        return Err(Error::input(problem).hint(format!(
+            "supply at least {SAMPLES_MIN} values and {} with `--nodes`, `--state-size`, `--values` or a trace's \
+             initial state, or use `node.compression=zstd`",
+            units::bytes(SAMPLE_BYTES_MIN as f64)
+        )));
+    }
+    Ok(())
+}
+
+/// Returns the nodes' dictionary, if they use one. It depends only on the scenario, so each agent trains its own.
+pub(crate) fn train(scenario: &Scenario) -> Option<Vec<u8>> {
+    if !scenario.node.capabilities.uses_dictionary {
+        return None;
+    }
+    zstd::dict::from_samples(&samples(scenario), DICTIONARY_BYTES).ok()
+}
+
+/// Distinct initial values from across the cluster.
+fn samples(scenario: &Scenario) -> Vec<Value> {
+    let nodes = (0..scenario.cluster.nodes as u32).map(NodeId);
+    let values = nodes.flat_map(|node| entries(scenario, node)).map(|entry| entry.value);
+    let one_in = values.clone().map(|value| value.len()).sum::<usize>().div_ceil(SAMPLE_BYTES_MAX);
+
+    let drawn = (0..).zip(values).filter(|(index, _)| mix(*index).is_multiple_of(one_in as u64));
+    let mut seen = BTreeSet::new();
+    drawn.map(|(_, value)| value).filter(|value| seen.insert(value.clone())).collect()
+}

@@ -1,0 +1,153 @@
+//! Value patches, for writes that change a small part of a value.
+//!
+//! The writer keeps a key's last whole value, the *base*, and writes a patch to a second key. Each patch has all
+//! changes since the base, so it supersedes the one before, and gossip may skip it like any other write.
+//! Replication treats both keys as ordinary data, and only a reader combines them.
+
+use std::{cell::RefCell, collections::BTreeMap};
+
+use rumormill_protocol::{
+    Entry, Key, MAX_KEY_BYTES, MAX_VALUE_BYTES, Reader, Value, is_multi_writer, put_varint,
+};
+use zstd::zstd_safe::{CCtx, DCtx, compress_bound, get_frame_content_size};
+
+use crate::dictionary;
+
+/// A patch's key is that of its base, followed by this character.
+const SUFFIX: char = '\0';
+
+/// A patch must be this many times smaller than the compressed value. Otherwise it gains too little over
+/// compressing whole values in batches.
+const GAIN_MIN: usize = 3;
+
+/// A patch may at most double its base, so that a small one can't make a reader allocate much.
+const GROWTH_MAX: usize = 2;
+
+/// Level 1 misses the short matches between changed fields.
+const LEVEL: i32 = 3;
+
+/// Every zstd frame starts with these bytes, so a patch omits them.
+const FRAME_MAGIC: [u8; 4] = 0xFD2F_B528_u32.to_le_bytes();
+
+thread_local! {
+    static ENCODER: RefCell<CCtx<'static>> = RefCell::new(CCtx::create());
+    static DECODER: RefCell<DCtx<'static>> = RefCell::new(DCtx::create());
+}
+
+/// Returns the key and content of a patch from `base` to `value`, if that is much smaller than the value.
+pub fn encode(base: &Entry, value: &[u8]) -> Option<(Key, Value)> {
+    if !can_patch(base, value.len()) {
+        return None;
+    }
+
+    let mut patch = Vec::new();
+    put_varint(&mut patch, base.dot.counter);
+    patch.extend(compress(value, &base.value)?.strip_prefix(&FRAME_MAGIC)?);
+
+    let whole_bytes_min = GAIN_MIN * patch.len();
+    let pays_off = value.len() >= whole_bytes_min && compress(value, &[])?.len() >= whole_bytes_min;
+    pays_off.then(|| (format!("{}{SUFFIX}", base.key).into(), patch.into()))
+}
+
+/// Applies an untrusted patch. Returns `None` if it is malformed or has another base.
+pub fn decode(base: &Entry, patch: &[u8]) -> Option<Value> {
+    let (frame, length) = parse(base, patch)?;
+    let mut value = vec![0; length];
+    let decoded =
+        DECODER.with_borrow_mut(|zstd| zstd.decompress_using_dict(&mut value[..], &frame, &base.value));
+    (decoded == Ok(length)).then(|| value.into())
+}
+
+fn compress(value: &[u8], base: &[u8]) -> Option<Vec<u8>> {
+    let mut frame = Vec::with_capacity(compress_bound(value.len()));
+    ENCODER.with_borrow_mut(|zstd| zstd.compress_using_dict(&mut frame, value, base, LEVEL)).ok()?;
+    Some(frame)
+}
+
+fn can_patch(base: &Entry, value_bytes: usize) -> bool {
+    (1..MAX_KEY_BYTES).contains(&base.key.len())
+        && !is_multi_writer(&base.key)
+        && (1..=MAX_VALUE_BYTES.min(GROWTH_MAX * base.value.len())).contains(&value_bytes)
+        // zstd would parse such a base instead of using it as it is.
+        && !base.value.starts_with(&dictionary::MAGIC)
+}
+
+/// Returns the zstd frame of a patch and the length of its value, if it applies to `base`.
+fn parse(base: &Entry, patch: &[u8]) -> Option<(Vec<u8>, usize)> {
+    let mut reader = Reader::new(patch);
+    let counter = reader.varint().ok()?;
+    let frame = [&FRAME_MAGIC, reader.take(reader.remaining()).ok()?].concat();
+    let length = get_frame_content_size(&frame).ok()??.try_into().ok()?;
+    (counter == base.dot.counter && can_patch(base, length)).then_some((frame, length))
+}
+
+pub(crate) fn is_patch(key: &str) -> bool {
+    key.ends_with(SUFFIX)
+}
+
+/// Pairs each whole value or tombstone of a log with the patch that followed it, if any.
+pub(crate) fn with_patches<'a>(
+    log: impl Iterator<Item = &'a Entry> + Clone,
+) -> impl Iterator<Item = (&'a Entry, Option<&'a Entry>)> {
+    let patches: BTreeMap<_, _> =
+        log.clone().filter_map(|entry| Some((entry.key.strip_suffix(SUFFIX)?, entry))).collect();
+    log.filter(|entry| !is_patch(&entry.key))
+        .map(move |base| (base, patches.get(&*base.key).copied().filter(|patch| patch.dot > base.dot)))
+}
+
+/// The length of the value that a reader sees, without decoding it.
+pub(crate) fn value_bytes(base: &Entry, patch: Option<&Entry>) -> usize {
+    patch.and_then(|patch| parse(base, &patch.value)).map_or(base.value.len(), |(_, length)| length)
+}
+
+/// A log as a reader sees it, in counter order.
+pub(crate) fn apply_all(log: &[Entry]) -> Box<[Entry]> {
+    let mut entries = Vec::new();
+    for (base, patch) in with_patches(log.iter()) {
+        entries.push(match patch.and_then(|patch| Some((patch.dot, decode(base, &patch.value)?))) {
+            Some((dot, value)) => Entry { dot, value, ..base.clone() },
+            None => base.clone(),
+        });
+    }
+    entries.sort_unstable_by_key(|entry| entry.dot);
+    entries.into()
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::{collection::vec, prelude::*};
+    use rumormill_protocol::{Dot, NodeId, WriteMetadata};
+
+    use super::*;
+
+    fn base(counter: u64, value: &[u8]) -> Entry {
+        let dot = Dot { writer: NodeId(0), counter };
+        Entry { dot, key: "k".into(), value: value.into(), metadata: WriteMetadata::default() }
+    }
+
+    proptest! {
+        #[test]
+        fn a_small_edit_round_trips_with_its_own_base_only(
+            old in vec(any::<u8>(), 1_000..3_000).no_shrink(),
+            at in 0..900_usize,
+            removed in 0..100_usize,
+            inserted in vec(any::<u8>(), 0..50),
+        ) {
+            let mut new = old.clone();
+            new.splice(at..at + removed, inserted);
+
+            let (_, patch) = encode(&base(7, &old), &new).expect("a small patch");
+            prop_assert_eq!(decode(&base(7, &old), &patch), Some(new.into()));
+            prop_assert_eq!(decode(&base(8, &old), &patch), None);
+        }
+    }
+
+    #[test]
+    fn a_forged_patch_can_at_most_double_its_base() {
+        for (length, is_valid) in [(200, true), (201, false), (100 << 20, false)] {
+            let frame = compress(&vec![0; length], &[]).expect("compressible");
+            let patch = [&[7], &frame[FRAME_MAGIC.len()..]].concat();
+            assert_eq!(decode(&base(7, &[1; 100]), &patch).is_some(), is_valid);
+        }
+    }
+}
