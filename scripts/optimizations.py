@@ -34,7 +34,7 @@ def parts(row):
 
 def measured(workload, steps):
     rows = {
-        (row["variant"], row["point"]["node.compression"], row["point"]["node.patches"]): parts(row)
+        (row["variant"], row["point"]["node.compression"], row["point"]["node.patches"] == "true"): parts(row)
         for row in summary_rows(f"optimizations/{workload}")
     }
     return [(step[0], rows[step[1:]]) for step in steps]

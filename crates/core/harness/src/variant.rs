@@ -8,7 +8,7 @@ use rumormill_scenario::{Scenario, changed_settings, unused_keys};
 
 use crate::{
     Backend, BootedCluster, Cluster, Error, NodeFactory, Progress, Registry, ResourceNeeds, comparison,
-    machine::environment,
+    machine::environment, workload::dictionary,
 };
 
 /// One configuration to measure: a protocol, its settings and the backend that runs it.
@@ -190,7 +190,7 @@ impl Variant {
 
         let mut booted = BootedCluster::boot(&self.scenario, cluster, progress)?;
         let mut run = booted.measure(&self.scenario)?;
-        for problem in self.warnings.iter().cloned() {
+        for problem in self.warnings.iter().cloned().chain(dictionary::problem(&self.scenario)) {
             run.verdict.add(problem);
         }
         booted.measure_crashes(&self.scenario, &mut run)?;

@@ -2,9 +2,13 @@
 //!
 //! The writer keeps a key's last whole value, the *base*, and writes a patch to a second key. Each patch has all
 //! changes since the base, so it supersedes the one before, and gossip may skip it like any other write.
-//! Replication treats both keys as ordinary data, and only a reader combines them.
+//! A new base or a delete supersedes it too. Replication treats both keys as ordinary data, and only a reader
+//! combines them.
 
-use std::{cell::RefCell, collections::BTreeMap};
+use std::{
+    cell::RefCell,
+    collections::{BTreeMap, BTreeSet},
+};
 
 use rumormill_protocol::{
     Entry, Key, MAX_KEY_BYTES, MAX_VALUE_BYTES, Reader, Value, is_multi_writer, put_varint,
@@ -85,14 +89,27 @@ pub(crate) fn is_patch(key: &str) -> bool {
     key.ends_with(SUFFIX)
 }
 
-/// Pairs each whole value or tombstone of a log with the patch that followed it, if any.
+/// The key of the base, if this is the key of a patch.
+pub(crate) fn base_key(key: &str) -> Option<&str> {
+    key.strip_suffix(SUFFIX)
+}
+
+/// Drops the patches that are older than their key's whole value or tombstone. Such a patch would otherwise
+/// spread without its base, and replace one that a peer can still use.
+pub(crate) fn drop_superseded(log: &mut Vec<Entry>) {
+    let older =
+        with_patches(log.iter()).filter_map(|(base, patch)| Some(patch?.dot).filter(|dot| *dot < base.dot));
+    let superseded: BTreeSet<_> = older.collect();
+    log.retain(|entry| !superseded.contains(&entry.dot));
+}
+
+/// Pairs each whole value or tombstone of a log with its patch, if it has one.
 pub(crate) fn with_patches<'a>(
     log: impl Iterator<Item = &'a Entry> + Clone,
 ) -> impl Iterator<Item = (&'a Entry, Option<&'a Entry>)> {
     let patches: BTreeMap<_, _> =
-        log.clone().filter_map(|entry| Some((entry.key.strip_suffix(SUFFIX)?, entry))).collect();
-    log.filter(|entry| !is_patch(&entry.key))
-        .map(move |base| (base, patches.get(&*base.key).copied().filter(|patch| patch.dot > base.dot)))
+        log.clone().filter_map(|entry| Some((base_key(&entry.key)?, entry))).collect();
+    log.filter(|entry| !is_patch(&entry.key)).map(move |base| (base, patches.get(&*base.key).copied()))
 }
 
 /// The length of the value that a reader sees, without decoding it.

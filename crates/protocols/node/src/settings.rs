@@ -360,7 +360,17 @@ impl Settings for NodeSettings {
             },
             uses_zstd: self.compression != CompressionMode::None,
             uses_dictionary,
-            limitations: uses_dictionary.then_some("Distributing the compression dictionary isn't counted."),
+            limitations: match (uses_dictionary, self.patches) {
+                (false, false) => None,
+                (true, false) => Some("Distributing the dictionary isn't counted."),
+                (false, true) => {
+                    Some("The initial state has no patches, so catching up gets more expensive over time.")
+                }
+                (true, true) => Some(
+                    "Distributing the dictionary isn't counted. The initial state has no patches, so catching \
+                     up gets more expensive over time.",
+                ),
+            },
             ..ProtocolCapabilities::default()
         }
     }

@@ -75,7 +75,7 @@ pub(crate) struct NodeArgs {
     /// Sync strategy, which must be the same on all nodes
     #[arg(long, value_name = "NAME", value_parser = values::sync_strategy)]
     sync: Option<SyncStrategy>,
-    /// Compress values with the output of `zstd --train`, which must be the same on all nodes
+    /// Dictionary from `zstd --train`, which must be the same on all nodes
     #[arg(long, value_name = "FILE", help_heading = "Protocol")]
     dictionary: Option<PathBuf>,
 

@@ -318,7 +318,7 @@ mod tests {
         let text = shown(Style::Lines);
         let lines: Vec<_> = text.lines().collect();
         assert_eq!(lines.len(), 1, "{text}");
-        expect_test::expect!["delta (1 of 2): measure 5 s of 12 s, 200 B/s/s offered, 195 B/s/s delivered, p50 25.0 ms, p99 45.0 ms, 1,000 live nodes, 8,000 links, 999 with full membership, 1.23 kB/s per node, CPU 95%, lag p99 2.50 ms, saturated: CPU"].assert_eq(lines[0]);
+        expect_test::expect!["delta (1 of 2): measure 5 s of 12 s, 200/s offered, 195/s delivered, p50 25.0 ms, p99 45.0 ms, 1,000 live nodes, 8,000 links, 999 with full membership, 1.23 kB/s per node, CPU 95%, lag p99 2.50 ms, saturated: CPU"].assert_eq(lines[0]);
         assert!(!text.contains('\r'), "{text}");
     }
 

@@ -44,7 +44,7 @@ fn a_sample_that_the_dictionary_memorizes_gets_a_warning() {
         dir.path(),
         "run --on sim -n 10 -d 5s --values values --set node.compression=zstd,dictionary",
     );
-    assert_eq!([0, 1].map(|run| codes(&runs[run]).contains(&"repeated-values")), [false, true]);
+    assert_eq!([0, 1].map(|run| codes(&runs[run]).contains(&"small-training-set")), [false, true]);
 }
 
 #[test]

@@ -3,16 +3,20 @@
 use std::collections::BTreeSet;
 
 use rumormill_protocol::{NodeId, Value, mix, units};
+use rumormill_results::Problem;
 use rumormill_scenario::Scenario;
 
 use super::entries;
 use crate::Error;
 
-pub(super) const DICTIONARY_BYTES: usize = 4_096;
+const DICTIONARY_BYTES: usize = 4_096;
 
 /// With less data, the dictionary would be a copy of the state.
 const SAMPLE_BYTES_MIN: usize = 2 * DICTIONARY_BYTES;
 const SAMPLES_MIN: usize = 10;
+
+/// With less data, `zstd --train` warns too.
+const SAMPLE_BYTES_ADVISED: usize = 10 * DICTIONARY_BYTES;
 
 /// More data takes longer without improving the dictionary.
 const SAMPLE_BYTES_MAX: usize = 2 << 20;
@@ -43,6 +47,14 @@ pub(crate) fn check(scenario: &Scenario) -> Result<(), Error> {
         )));
     }
     Ok(())
+}
+
+/// Warns if the dictionary would hold more than a tenth of the state.
+pub(crate) fn problem(scenario: &Scenario) -> Option<Problem> {
+    let samples = scenario.node.capabilities.uses_dictionary.then(|| samples(scenario))?;
+    let training_bytes = samples.iter().map(|value| value.len() as u64).sum();
+    let needed_bytes = SAMPLE_BYTES_ADVISED as u64;
+    (training_bytes < needed_bytes).then_some(Problem::SmallTrainingSet { training_bytes, needed_bytes })
 }
 
 /// Returns the nodes' dictionary, if they use one. It depends only on the scenario, so each agent trains its own.

@@ -5,7 +5,6 @@
 
 use std::collections::BTreeSet;
 
-use super::dictionary::DICTIONARY_BYTES;
 use rumormill_protocol::{MessageCategory, NodeKind, Value};
 use rumormill_results::{Problem, Run, Statistic, metric};
 use rumormill_scenario::Scenario;
@@ -84,10 +83,7 @@ impl Sample {
     /// Returns a warning if more values could change this run's bandwidth by [`ERROR_MAX`].
     pub(super) fn problem(&self, scenario: &Scenario, run: &Run) -> Option<Problem> {
         let page = self.page(scenario, run);
-        let mut batch = Message::batch(run);
-        if scenario.node.capabilities.uses_dictionary {
-            batch.memorized_values = DICTIONARY_BYTES as f64 / self.mean_bytes;
-        }
+        let batch = Message::batch(run);
         let error = self.compression_error(run, &page, &batch).max(self.size_error(self.file_count));
         if error < ERROR_MAX {
             return None;
@@ -116,7 +112,6 @@ impl Sample {
             values: keys.min((PAGE_BYTES as f64 / self.mean_bytes).ceil()),
             window: (initial + written).min(2.0 * keys + writes_in_flight(run)),
             consecutive_fraction: (-2.0 * written / keys).exp(),
-            memorized_values: 0.0,
         }
     }
 
@@ -156,8 +151,6 @@ struct Message {
     window: f64,
     /// The fraction of its pairs that are still initial values, which are consecutive rather than random.
     consecutive_fraction: f64,
-    /// How many values fit in the dictionary. Writing one of them again is like a duplicate.
-    memorized_values: f64,
 }
 
 impl Message {
@@ -170,15 +163,13 @@ impl Message {
             values: if messages > 0 { values / messages as f64 } else { 0.0 },
             window: writes_in_flight(run),
             consecutive_fraction: 0.0,
-            memorized_values: 0.0,
         }
     }
 
     /// The expected fraction of its values that are duplicates, if the run cycles through `distinct` values.
     fn duplicates(&self, distinct: f64) -> f64 {
-        let memorized = (self.memorized_values / distinct).min(1.0);
         if self.values <= 1.0 {
-            return memorized;
+            return 0.0;
         }
 
         // Each value occurs `copies` times in the window, and is absent if the message picks none of them.
@@ -189,8 +180,6 @@ impl Message {
 
         let if_random = 1.0 - distinct * (1.0 - absent) / self.values;
         let if_consecutive = (1.0 - distinct / self.values).max(0.0);
-        let repeated =
-            self.consecutive_fraction * if_consecutive + (1.0 - self.consecutive_fraction) * if_random;
-        repeated + (1.0 - repeated) * memorized
+        self.consecutive_fraction * if_consecutive + (1.0 - self.consecutive_fraction) * if_random
     }
 }

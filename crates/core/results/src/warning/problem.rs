@@ -65,6 +65,8 @@ pub enum Problem {
     /// The `--values` file has so few distinct values that it distorts the bandwidth. `error` is the
     /// fraction that may be missing.
     RepeatedValues { distinct: u64, needed: u64, error: f64 },
+    /// The dictionary is so large compared with its training data that it holds a noticeable part of it.
+    SmallTrainingSet { training_bytes: u64, needed_bytes: u64 },
     /// Some of the `due` deletes became writes, because there was no key left to delete.
     TooFewKeys { replaced: u64, due: u64 },
     /// The nodes can't store the configured values, so they were given alphanumeric text instead.
@@ -221,6 +223,7 @@ impl Problem {
             Self::SyncBehind { .. } => "sync-behind",
             Self::Drift(_) => "drift",
             Self::RepeatedValues { .. } => "repeated-values",
+            Self::SmallTrainingSet { .. } => "small-training-set",
             Self::TooFewKeys { .. } => "too-few-keys",
             Self::ReplacedValues => "replaced-values",
             Self::RecipeWithoutSteadyAfter => "recipe-without-steady-after",

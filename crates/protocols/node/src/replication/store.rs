@@ -56,6 +56,8 @@ pub(crate) struct NodeStore {
     /// New writes to shared keys that dropped part of their predecessor's causal context.
     lost_contexts: Vec<Dot>,
     has_expired_writes: bool,
+    /// Whether any patch has arrived. Until then, there is no need to look for superseded ones.
+    has_patches: bool,
 }
 
 impl NodeStore {
@@ -86,6 +88,7 @@ impl NodeStore {
             return vec![false; writer_entries.len()];
         }
 
+        self.note_patches(writer_entries);
         let keys = self.key_count(writer);
         let goes_one_by_one = self.shared_cache.is_some() && writer_entries.len() <= SHARED_STEPS_MAX
             || (JOURNAL_FROM..=MAX_KEYS.saturating_sub(writer_entries.len())).contains(&keys);
@@ -150,7 +153,7 @@ impl NodeStore {
         }
 
         if version > before {
-            self.replace_entries(writer, log.finish());
+            self.replace_entries(writer, self.without_old_patches(log.finish()));
         }
         new
     }
@@ -158,6 +161,7 @@ impl NodeStore {
     /// Inserts writes that are below our version but still the latest for their keys, and returns their dots
     /// in order. Nodes that repeatedly exchange logs this way converge.
     pub(crate) fn fill_gaps(&mut self, writer: NodeId, writer_entries: &[Entry]) -> Vec<Dot> {
+        self.note_patches(writer_entries);
         let held = self.log(writer);
         let is_skipped = |entry: &&Entry| {
             held.binary_search_by_key(&entry.dot, |held| held.dot).is_err_and(|index| index < held.len())
@@ -179,7 +183,7 @@ impl NodeStore {
             by_key.retain(|_, entry| compaction::keeps(marker, entry));
         }
 
-        let mut log: Vec<Entry> = by_key.into_values().cloned().collect();
+        let mut log = self.without_old_patches(by_key.into_values().cloned().collect());
         log.sort_unstable_by_key(|entry| entry.dot);
         let added: Vec<Dot> =
             log.iter().map(|entry| entry.dot).filter(|dot| skipped.contains_key(dot)).collect();
@@ -238,13 +242,27 @@ impl NodeStore {
         key: Key,
         value: Value,
     ) -> Option<Entry> {
+        let latest = match self.state.changed_log(writer) {
+            Some(log) => log.get(&key),
+            None => self.state.warm_boot_log(writer).iter().find(|entry| entry.key == key),
+        };
         // A base from before a restart may have been superseded without our knowledge. Patches count toward
         // the key limit, so leave room for new keys.
-        let latest = self.state.view(writer).iter().rfind(|entry| entry.key == key);
         let base = latest.filter(|base| base.dot.counter > floor && self.key_count(writer) < MAX_KEYS / 2);
 
         let (key, value) = base.and_then(|base| patch::encode(base, &value)).unwrap_or((key, value));
         self.write(writer, floor, key, value)
+    }
+
+    fn note_patches(&mut self, entries: &[Entry]) {
+        self.has_patches |= entries.iter().any(|entry| patch::is_patch(&entry.key));
+    }
+
+    fn without_old_patches(&self, mut log: Vec<Entry>) -> Vec<Entry> {
+        if self.has_patches {
+            patch::drop_superseded(&mut log);
+        }
+        log
     }
 
     fn key_count(&self, writer: NodeId) -> usize {
@@ -426,6 +444,36 @@ mod tests {
 
     fn put(store: &mut NodeStore, writer: u32, key: &str) {
         store.write(NodeId(writer), 0, Arc::from(key), Arc::from([9])).expect("a new write");
+    }
+
+    proptest! {
+        /// A replica that catches up in small steps never reads an older value than before.
+        #[test]
+        fn patches_never_roll_a_reader_back(
+            keys in prop_oneof![Just(3_usize), Just(JOURNAL_FROM - 1), Just(200)],
+            steps in proptest::collection::vec((0..3_u8, any::<bool>(), 0..4_u8), 100),
+        ) {
+            let (mut writer, mut reader) = (NodeStore::default(), NodeStore::default());
+            (0..keys).for_each(|key| put(&mut writer, 0, &key.to_string()));
+            reader.apply(writer.log(NodeId(0)));
+
+            let mut seen = BTreeMap::new();
+            for (number, (key, has_patch, turn)) in (0_u8..).zip(steps) {
+                let write = if has_patch { NodeStore::write_or_patch } else { NodeStore::write };
+                write(&mut writer, NodeId(0), 0, key.to_string().into(), (0..200).chain([number]).collect());
+                let missing = writer.writes_after(NodeId(0), reader.version(NodeId(0)));
+                reader.apply(&missing[..usize::from(turn == 0)]);
+
+                for entry in reader.state().stored_state().logs[0].1.iter() {
+                    prop_assert!(seen.insert(entry.key.clone(), entry.dot) <= Some(entry.dot));
+                }
+            }
+
+            reader.apply(writer.log(NodeId(0)));
+            prop_assert_eq!(all(&reader), all(&writer));
+            let log = writer.state().changed_log(NodeId(0)).expect("written");
+            prop_assert_eq!((log.bytes(), writer.hash()), (writer_log::writes_bytes(log), writes_hash(log)));
+        }
     }
 
     #[test]

@@ -101,7 +101,8 @@ fn compress_if_smaller(message: &Message, plain: &[u8]) -> Option<Vec<u8>> {
     let dictionary = dictionary_for(kind_of(&message.body), &message.compression);
     match &message.body {
         Body::Delta { entries, .. } | Body::Rumors(entries) | Body::SparseWrites { entries, .. } => {
-            if is_incompressible(entries, plain.len()) {
+            // Even values that look random can match the dictionary.
+            if dictionary.is_none() && is_incompressible(entries, plain.len()) {
                 None
             } else {
                 compressed_batch(plain, dictionary)

@@ -38,6 +38,7 @@ fn examples() -> Vec<Problem> {
         UnsteadyTraffic { change: 0.3 },
         Drift(crate::Drift::State { from_bytes: 1_000.0, to_bytes: 450.0 }),
         RepeatedValues { distinct: 50, needed: 1_000, error: 0.2 },
+        SmallTrainingSet { training_bytes: 10_240, needed_bytes: 40_960 },
         TooFewKeys { replaced: 120, due: 280 },
         ReplacedValues,
         RecipeWithoutSteadyAfter,

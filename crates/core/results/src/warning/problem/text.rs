@@ -110,6 +110,10 @@ impl fmt::Display for Problem {
                 count(*distinct),
                 if *error >= super::SEVERE_ERROR { "half or more and gets no ratio" } else { "10% or more" },
                 count(*needed)),
+            Self::SmallTrainingSet { training_bytes, needed_bytes } => write!(out,
+                "The dictionary was trained on only {} of distinct values and contains many of them, so resending \
+                 or changing those looks too cheap. Use an initial state of at least {}.",
+                bytes(*training_bytes as f64), bytes(*needed_bytes as f64)),
             Self::TooFewKeys { replaced, due } => write!(out,
                 "{} of {} deletes were issued as writes, because no key was left to delete. Lower \
                  workload.delete_fraction, or give the nodes more keys.",

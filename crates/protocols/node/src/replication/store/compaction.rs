@@ -11,7 +11,7 @@
 
 use rumormill_protocol::{Entry, MAX_VALUE_BYTES, Value, is_multi_writer};
 
-use crate::{patch, util::mix_bytes};
+use crate::util::mix_bytes;
 
 /// A writer compacts its log once it has more tombstones than this, not counting shared keys.
 pub(crate) const MAX_DELETES: usize = 64;
@@ -31,13 +31,13 @@ pub(crate) fn is_due<'a>(log: impl Iterator<Item = &'a Entry>) -> bool {
     log.filter(|entry| entry.metadata.deletes() && !is_multi_writer(&entry.key)).count() > MAX_DELETES
 }
 
-/// Builds a marker's value: the sorted hashes of the live keys in `log`, and of their current patches.
+/// Builds a marker's value: the sorted hashes of the live keys in `log`.
 ///
 /// Returns `None` if that exceeds the value size limit. The tombstones then remain, bounded only by the
 /// per-writer key limit.
 pub(crate) fn value(log: &[Entry]) -> Option<Value> {
-    let current = patch::with_patches(log.iter()).flat_map(|(base, patch)| patch.into_iter().chain([base]));
-    let live = current
+    let live = log
+        .iter()
         .filter(|entry| !entry.metadata.deletes() && !is_multi_writer(&entry.key) && !is_compaction(entry));
     let mut hashes: Vec<KeyHash> = live.map(|entry| key_hash(&entry.key)).collect();
     hashes.sort_unstable();

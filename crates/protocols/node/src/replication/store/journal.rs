@@ -7,23 +7,49 @@ use std::{
     collections::BTreeMap,
     ops::Range,
     sync::{
-        Arc, Mutex, OnceLock, PoisonError,
+        Arc, Mutex, MutexGuard, OnceLock, PoisonError,
         atomic::{AtomicUsize, Ordering::Relaxed},
     },
 };
 
 use rumormill_protocol::{Entry, Key};
 
-/// A write and the position of the one it superseded. Filled by the first node to apply the write.
-type Slot = OnceLock<(Entry, Option<usize>)>;
+use crate::patch;
+
+/// A write and the positions of the value and patch that it superseded. Filled by the first node to apply it.
+type Slot = OnceLock<(Entry, [Option<usize>; 2])>;
 
 #[derive(Debug)]
 pub(super) struct Journal {
     slots: Box<[Slot]>,
     /// For each position, the position of the next write to the same key, or `usize::MAX`.
     successors: Box<[AtomicUsize]>,
-    /// The last position of each key.
-    positions: Mutex<BTreeMap<Key, usize>>,
+    positions: Mutex<Positions>,
+}
+
+/// The last position of each key, and that of its patch.
+#[derive(Debug)]
+struct Positions {
+    values: BTreeMap<Key, usize>,
+    patches: BTreeMap<Key, usize>,
+}
+
+impl Positions {
+    fn new(base: &[Entry]) -> Self {
+        let keys = base.iter().map(|entry| &entry.key).zip(0..);
+        Self {
+            values: keys.clone().map(|(key, at)| (key.clone(), at)).collect(),
+            patches: keys.filter_map(|(key, at)| Some((patch::base_key(key)?.into(), at))).collect(),
+        }
+    }
+
+    /// Returns the positions of the superseded writes.
+    fn insert(&mut self, key: &Key, position: usize) -> [Option<usize>; 2] {
+        match patch::base_key(key) {
+            Some(base) => [None, self.patches.insert(base.into(), position)],
+            None => [self.values.insert(key.clone(), position), self.patches.remove(key)],
+        }
+    }
 }
 
 impl Journal {
@@ -37,7 +63,7 @@ impl Journal {
         Self {
             slots: (0..capacity).map(|_| OnceLock::new()).collect(),
             successors: (0..base.len() + capacity).map(|_| AtomicUsize::new(usize::MAX)).collect(),
-            positions: Mutex::new(base.iter().map(|entry| entry.key.clone()).zip(0..).collect()),
+            positions: Mutex::new(Positions::new(base)),
         }
     }
 
@@ -47,18 +73,23 @@ impl Journal {
         let Some(slot) = self.slots.get(writes) else { return false };
         let (held, _) = slot.get_or_init(|| {
             let position = base.len() + writes;
-            let replaced = self
-                .positions
-                .lock()
-                .unwrap_or_else(PoisonError::into_inner)
-                .insert(write.key.clone(), position);
-            if let Some(replaced) = replaced {
+            let replaced = self.positions().insert(&write.key, position);
+            for replaced in replaced.into_iter().flatten() {
                 self.successors[replaced].store(position, Relaxed);
             }
             (write.clone(), replaced)
         });
 
         are_equal((held, write))
+    }
+
+    /// The position of the last whole write to `key`, in the latest version of the log.
+    pub(super) fn position_of(&self, key: &str) -> Option<usize> {
+        self.positions().values.get(key).copied()
+    }
+
+    fn positions(&self) -> MutexGuard<'_, Positions> {
+        self.positions.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -102,9 +133,10 @@ impl<'a> LogView<'a> {
         self.current(self.position(counter)).filter(|entry| entry.dot.counter == counter)
     }
 
-    /// Returns the write that the last journal entry superseded.
-    pub(super) fn last_replaced(self) -> Option<&'a Entry> {
-        self.at(self.slots.last()?.get()?.1?)
+    /// Returns the writes that the last journal entry superseded.
+    pub(super) fn last_replaced(self) -> impl Iterator<Item = &'a Entry> {
+        let positions = self.slots.last().and_then(Slot::get).map_or([None; 2], |(_, replaced)| *replaced);
+        positions.into_iter().filter_map(move |position| self.at(position?))
     }
 
     /// The first position with at least this counter.
@@ -122,7 +154,7 @@ impl<'a> LogView<'a> {
         positions.filter_map(move |position| self.current(position))
     }
 
-    fn current(self, position: usize) -> Option<&'a Entry> {
+    pub(super) fn current(self, position: usize) -> Option<&'a Entry> {
         let is_replaced = self.successors.get(position).is_some_and(|next| next.load(Relaxed) < self.end());
         if is_replaced { None } else { self.at(position) }
     }

@@ -78,28 +78,41 @@ impl WriterLog {
         }
 
         let added = std::slice::from_ref(write);
-        let removed = LogView::with_journal(base, journal, writes + 1)
-            .last_replaced()
-            .map_or(&[][..], std::slice::from_ref);
-        let len = self.len + 1 - removed.len();
-        let count_bytes = varint_len(len as u64) - varint_len(self.len as u64);
-
-        Some(Self {
+        let mut log = Self {
             storage: Storage::Appended {
                 base: Arc::clone(base),
                 journal: Arc::clone(journal),
                 writes: writes + 1,
                 joined: OnceLock::new(),
             },
-            len,
+            len: self.len + 1,
             version: write.dot.counter,
-            bytes: self.bytes + count_bytes + entry_bytes(write) - removed.first().map_or(0, entry_bytes),
-            mentions: self.mentions + mentions(added) - mentions(removed),
-            hash: self.hash.wrapping_add(writes_hash(added)).wrapping_sub(writes_hash(removed)),
+            bytes: self.bytes + entry_bytes(write),
+            mentions: self.mentions + mentions(added),
+            hash: self.hash.wrapping_add(writes_hash(added)),
             content_hash: OnceLock::new(),
             decoded: OnceLock::new(),
             next: Mutex::default(),
-        })
+        };
+
+        for removed in LogView::with_journal(base, journal, writes + 1).last_replaced() {
+            log.len -= 1;
+            log.bytes -= entry_bytes(removed);
+            log.mentions -= removed.metadata.context().len();
+            log.hash = log.hash.wrapping_sub(writes_hash(std::slice::from_ref(removed)));
+        }
+        log.bytes = log.bytes + varint_len(log.len as u64) - varint_len(self.len as u64);
+        Some(log)
+    }
+
+    /// Returns the whole value or tombstone of a key. A long log has an index for its latest version.
+    pub(crate) fn get(&self, key: &str) -> Option<&Entry> {
+        if let Storage::Appended { journal, .. } = &self.storage
+            && let Some(entry) = self.view().current(journal.position_of(key)?)
+        {
+            return Some(entry);
+        }
+        self.view().iter().rfind(|entry| *entry.key == *key)
     }
 
     /// Whether this log extends `earlier` by exactly one entry of the same journal.
