@@ -8,7 +8,9 @@ import random
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.ArgumentDefaultsHelpFormatter)
+    parser = argparse.ArgumentParser(
+        description=__doc__, formatter_class=argparse.ArgumentDefaultsHelpFormatter
+    )
     parser.add_argument("--nodes", type=int, default=20, help="cluster size")
     parser.add_argument("--keys", type=int, default=50, help="initial keys per node")
     parser.add_argument("--bytes", type=int, default=128, help="size of each value")
@@ -34,7 +36,9 @@ def main():
             node, key = random.choice(nodes), f"new{number}"
         else:
             [(node, key)] = random.choices(keys, cum_weights=weights)
-        print(json.dumps({"time": round(number / args.rate, 6), "node": node, "key": key, "bytes": args.bytes}))
+        print(
+            json.dumps({"time": round(number / args.rate, 6), "node": node, "key": key, "bytes": args.bytes})
+        )
 
 
 if __name__ == "__main__":

@@ -50,7 +50,9 @@ def steps():
 
 
 def zstd_savings():
-    sent = {(row["variant"], row["point"]["node.compression"]): parts(row) for row in summary_rows("compression")}
+    sent = {
+        (row["variant"], row["point"]["node.compression"]): parts(row) for row in summary_rows("compression")
+    }
     rows = [
         versus(f"`{variant}` {name}", bandwidth, sent[variant, "none"][index], sent[variant, "zstd"][index])
         for variant in ("full", "digest", "delta")
@@ -85,13 +87,23 @@ def bars(left, top, group):
 
 
 def chart():
-    shapes = [text(16, 26, "Bandwidth sent per node, with 100 nodes and 10 writes/s", ' font-size="16" font-weight="bold"')]
+    shapes = [
+        text(
+            16,
+            26,
+            "Bandwidth sent per node, with 100 nodes and 10 writes/s",
+            ' font-size="16" font-weight="bold"',
+        )
+    ]
     for panel, (workload, title) in enumerate(WORKLOADS.items()):
         left = LEFT + PANEL_WIDTH * panel
         rows = measured(workload, STEPS)
         zoom = sum(rows[0][1]) / sum(rows[2][1])
         shapes += [text(left, 56, title, ' font-weight="bold"'), *bars(left, 66, rows[:2])]
-        shapes += [text(left, 140, f"magnified {zoom:.0f}×:", ' font-style="italic"'), *bars(left, 148, rows[2:])]
+        shapes += [
+            text(left, 140, f"magnified {zoom:.0f}×:", ' font-style="italic"'),
+            *bars(left, 148, rows[2:]),
+        ]
 
     for number, (name, color) in enumerate(COLORS.items()):
         x = LEFT + 95 * number

@@ -5,7 +5,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use anyhow::Context;
-use humantime::parse_duration;
+use rumormill_protocol::parse_duration;
 use serde::Deserialize;
 
 const TIME_MAX: Duration = Duration::from_secs(3_600);

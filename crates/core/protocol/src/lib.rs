@@ -57,8 +57,8 @@ pub use node_kind::{NodeKind, RECIPE_SUFFIX};
 pub use node_set::NodeSet;
 pub use output::{Channel, ConnectionEvent, Output, Transport};
 pub use parse::{
-    ParseNumberError, parse_bytes, parse_bytes_per_second, parse_count, parse_fraction, parse_number,
-    to_integer,
+    ParseNumberError, parse_bytes, parse_bytes_per_second, parse_count, parse_duration, parse_fraction,
+    parse_number, to_integer,
 };
 pub use printable::{is_hidden, printable, printable_lines};
 pub use protocol::{ExternalRuntime, Protocol, RuntimeFailure, RuntimeFailureKind, StartParams};

@@ -3,6 +3,8 @@
 //! A comma is a thousands separator only when followed by exactly three digits, as in `10,000`. The space
 //! before a unit is optional.
 
+use humantime::DurationError;
+use std::time::Duration;
 use thiserror::Error;
 
 /// The error returned when a string is not a quantity of the expected kind.
@@ -157,6 +159,18 @@ fn is_digits(text: &str) -> bool {
     text.bytes().all(|byte| byte.is_ascii_digit())
 }
 
+/// Parses a duration such as `1m 30s`.
+///
+/// # Errors
+/// If the text is malformed or the duration is too long.
+pub fn parse_duration(text: &str) -> Result<Duration, DurationError> {
+    // humantime panics if the parts add up to exactly 2⁶⁴ seconds, which takes more digits than this.
+    const DIGITS_MAX: usize = 21;
+    if text.bytes().filter(u8::is_ascii_digit).count() > DIGITS_MAX {
+        return Err(DurationError::NumberOverflow);
+    }
+    humantime::parse_duration(text)
+}
 #[cfg(test)]
 mod tests {
     use super::*;

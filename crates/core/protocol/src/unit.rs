@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{ParseNumberError, parse, units};
+use crate::{ParseNumberError, parse, parse_duration, units};
 
 /// The unit of a number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -62,7 +62,7 @@ fn parse_micros(text: &str) -> Result<f64, ParseNumberError> {
     if let Some(micros) = parse::with_suffix(text, parse::MICROS) {
         return Ok(micros);
     }
-    match humantime::parse_duration(text) {
+    match parse_duration(text) {
         Ok(duration) => Ok(duration.as_nanos() as f64 / 1e3),
         Err(_) => Err(ParseNumberError::new(text, "a duration such as 3ms, 3s or 3min")),
     }

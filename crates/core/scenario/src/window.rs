@@ -2,7 +2,10 @@
 
 use std::time::Duration;
 
-use rumormill_protocol::settings::{DAY, DurationIn, Syntax, value_schema};
+use rumormill_protocol::{
+    parse_duration,
+    settings::{DAY, DurationIn, Syntax, value_schema},
+};
 use schemars::Schema;
 use toml::Value;
 
@@ -53,11 +56,8 @@ impl Scenario {
                 .max(Duration::from_secs_f64((WRITES_MIN / rate).min(WAIT_FOR_WRITES_SECONDS_MAX).ceil()));
         }
 
-        let sync_interval = self
-            .node
-            .values
-            .get("sync_interval")
-            .and_then(|value| humantime::parse_duration(value.as_str()?).ok());
+        let sync_interval =
+            self.node.values.get("sync_interval").and_then(|value| parse_duration(value.as_str()?).ok());
         window = window.max(sync_interval.unwrap_or_default());
 
         let burst_interval = self.workload.burst_interval;

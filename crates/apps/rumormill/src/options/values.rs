@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use rumormill_node::SyncStrategy;
-use rumormill_protocol::{parse_count, units};
+use rumormill_protocol::{parse_count, parse_duration, units};
 
 /// A malformed option value. The message is shown as a hint.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
@@ -22,7 +22,7 @@ pub(crate) enum ValueError {
 pub(crate) fn time(text: &str) -> Result<Duration, ValueError> {
     match text.parse() {
         Ok(seconds) => Duration::try_from_secs_f64(seconds).map_err(|_| ValueError::Time),
-        Err(_) => humantime::parse_duration(&without_separators(text)).map_err(|_| ValueError::Time),
+        Err(_) => parse_duration(&without_separators(text)).map_err(|_| ValueError::Time),
     }
 }
 

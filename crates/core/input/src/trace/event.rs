@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use rumormill_protocol::MAX_KEY_BYTES;
+use rumormill_protocol::{MAX_KEY_BYTES, parse_duration};
 use rumormill_scenario::{MembershipChange, TraceValue, ValueFile, shortened};
 use time::{OffsetDateTime, format_description::well_known::Rfc3339};
 
@@ -91,7 +91,7 @@ fn time(text: &str) -> Result<EventTime, BadRow> {
         Ok(_) => seconds(text).map(EventTime::Offset),
         Err(_) => match OffsetDateTime::parse(text, &Rfc3339) {
             Ok(date) => (date - OffsetDateTime::UNIX_EPOCH).try_into().ok().map(EventTime::Timestamp),
-            Err(_) => humantime::parse_duration(text).ok().map(EventTime::Offset),
+            Err(_) => parse_duration(text).ok().map(EventTime::Offset),
         },
     };
     let hint = "expected seconds, a duration such as 90s, or a timestamp such as 2026-01-31T12:00:00Z";

@@ -100,10 +100,11 @@ fn errors_give_the_line() {
 }
 
 #[test]
-fn truncated_and_endless_files_are_rejected() {
+fn truncated_endless_and_overflowing_files_are_rejected() {
     let compressed = zstd::encode_all(CSV.as_bytes(), 1).expect("compressible");
     assert!(read(&compressed[..compressed.len() - 1]).is_err());
     assert!(read(io::repeat(b'x')).is_err());
+    assert!(read(&b"time,node,event\n18446744073709551615s 1000ms,a,crash"[..]).is_err());
 }
 
 const FRAGMENTS: &[&str] = &[

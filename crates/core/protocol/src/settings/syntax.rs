@@ -2,12 +2,12 @@
 
 use std::{any::type_name, borrow::Cow, marker::PhantomData, time::Duration};
 
-use humantime::{format_duration, parse_duration};
+use humantime::format_duration;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error};
 use toml::Value;
 
-use crate::{parse_bytes, parse_count, parse_fraction, parse_number, to_integer, units};
+use crate::{parse_bytes, parse_count, parse_duration, parse_fraction, parse_number, to_integer, units};
 
 /// An integer, which may be written as a count such as `"10k"` or a size such as `"1kB"`.
 pub type Integer<const MIN: usize, const MAX: usize, T = usize> = As<IntegerIn<MIN, MAX, T>>;

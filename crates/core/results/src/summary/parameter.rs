@@ -1,5 +1,6 @@
 //! The parameters of a sweep: scenario keys that have a list of values.
 
+use rumormill_protocol::parse_duration;
 use rumormill_scenario::Rate;
 
 use super::Point;
@@ -58,7 +59,7 @@ impl<'a> Quantity<'a> {
                 _ => short_number,
             };
             Some(Self { number, show, suffix })
-        } else if let Ok(duration) = humantime::parse_duration(value) {
+        } else if let Ok(duration) = parse_duration(value) {
             Some(Self { number: duration.as_secs_f64(), show: time, suffix: "" })
         } else {
             Some(Self { number: value.parse::<Rate>().ok()?.bits_per_second? as f64, show: bits, suffix: "" })

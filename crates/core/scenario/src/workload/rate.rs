@@ -2,9 +2,8 @@
 
 use std::time::Duration;
 
-use humantime::parse_duration;
 use rumormill_protocol::{
-    parse_number,
+    parse_duration, parse_number,
     settings::{Syntax, value_schema},
     units,
 };
