@@ -109,7 +109,8 @@ def chart():
         x = LEFT + 95 * number
         shapes += [f'<rect x="{x}" y="265" width="12" height="12" fill="{color}"/>', text(x + 17, 276, name)]
 
-    head = '<svg xmlns="http://www.w3.org/2000/svg" width="780" height="292" font-family="sans-serif" font-size="13">'
+    font = 'font-family="sans-serif" font-size="13"'
+    head = f'<svg xmlns="http://www.w3.org/2000/svg" width="780" height="292" {font}>'
     return "\n".join([head, '<rect width="100%" height="100%" fill="white"/>', *shapes, "</svg>\n"])
 
 

@@ -53,7 +53,7 @@ pub(crate) fn writes(writers: u32, values: Values) -> Vec<Entry> {
     match values {
         Values::Random => entries.collect(),
         Values::Json => {
-            let pairs = entries.zip(json_state(writers));
+            let pairs = entries.zip(json_state(writers.max(2)));
             pairs.map(|(entry, json)| Entry { key: json.key, value: json.value, ..entry }).collect()
         }
     }
