@@ -73,10 +73,20 @@ impl MemberTable {
 
     /// Returns the states for a range of node IDs.
     pub(crate) fn range(&self, numbers: Range<u32>) -> Vec<MemberState> {
-        self.from(NodeId(numbers.start))
-            .take((numbers.end - numbers.start) as usize)
-            .map(|(_, state)| state)
-            .collect()
+        let end = numbers.end.min(self.id_limit());
+        let first = numbers.start.min(end);
+        let (initial_count, exceptions) = match self {
+            Self::Dense(states) => return states[first as usize..end as usize].to_vec(),
+            Self::Sparse { initial_count, exceptions } => (*initial_count, exceptions),
+        };
+
+        let initial = initial_count.clamp(first, end) - first;
+        let mut states = vec![MemberState::first_of_generation(0); initial as usize];
+        states.resize((end - first) as usize, MemberState::UNKNOWN);
+        for (member, state) in exceptions.iter().filter(|(member, _)| (first..end).contains(&member.0)) {
+            states[(member.0 - first) as usize] = *state;
+        }
+        states
     }
 
     /// Iterates over all node IDs from `first`, including unknown ones.

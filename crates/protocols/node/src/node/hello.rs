@@ -125,10 +125,11 @@ impl Node {
         let cx = &mut self.cx;
         let end = first.saturating_add(u32::try_from(dense.len()).unwrap_or(u32::MAX));
         let known = cx.members.states(first..end).into_iter().chain(repeat(MemberState::UNKNOWN));
+        let me = cx.start.me;
         for ((member, reported), known) in (first..end).map(NodeId).zip(dense).zip(known) {
             // Skip what we already know, except that stale claims about us or about a departed member may
             // need a correction.
-            let needs_reply = member == cx.start.me || known.status() == Status::Left;
+            let needs_reply = member == me || known.status() == Status::Left;
             if *reported > known || needs_reply && *reported != MemberState::UNKNOWN {
                 self.membership.apply_table(cx, from, Update::new(member, *reported));
             }

@@ -12,7 +12,7 @@ const CONTEXT_DOT_BYTES: usize = 24;
 
 /// Returns the store's digest, split into message-sized parts.
 pub(super) fn digests(store: &NodeStore) -> Vec<Digest> {
-    let versions: Vec<(NodeId, u64)> = store.versions().collect();
+    let versions = store.state().version_vector();
     let mut parts = Vec::new();
     let mut first = 0;
     let mut rest = versions.as_slice();

@@ -161,7 +161,9 @@ impl Replica {
         let only_there =
             |(writer, version)| (version > 0 && mine.version(writer) == 0).then_some((writer, 0, version));
 
-        for (writer, version) in mine.versions().filter(|(writer, _)| (first..end).contains(writer)) {
+        for (writer, version) in
+            mine.version_vector().into_iter().filter(|(writer, _)| (first..end).contains(writer))
+        {
             while let Some(earlier) = theirs.next_if(|(other, _)| *other < writer) {
                 versions.extend(only_there(earlier));
             }

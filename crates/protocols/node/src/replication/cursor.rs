@@ -146,6 +146,7 @@ impl Replica {
 
     /// Returns the log range past a peer's cursor, if any. If part of it has been evicted, starts a Hello
     /// exchange to reposition the cursor instead.
+    #[inline]
     pub(crate) fn unsent(&self, cx: &mut Context, peer: NodeId) -> Option<Range<u64>> {
         let end = self.log.end();
         if end == 0 {

@@ -50,6 +50,7 @@ pub(super) struct Outbox {
 
 impl Outbox {
     /// Takes the next page, or a part of it on a slow link.
+    #[inline]
     fn pop_page(&mut self) -> Option<StatePage> {
         // Round to a power of two so that nodes split alike, and the simulator can cache compressed sizes.
         let (page, rest) = self.pages.pop_front()?.split(1 << self.window.message_bytes().ilog2());

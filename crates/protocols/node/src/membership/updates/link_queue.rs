@@ -101,6 +101,7 @@ impl LinkQueue {
     }
 
     /// Records that a duplicate arrived on `links`, which therefore don't need the update.
+    #[inline]
     pub(crate) fn record_duplicate(&mut self, member: NodeId, state: MemberState, links: LinkSet) {
         let Some(latest) = self.index(member).ok().map(|index| self.by_member[index]) else { return };
         if links != 0

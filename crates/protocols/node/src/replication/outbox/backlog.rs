@@ -49,6 +49,7 @@ pub(crate) enum QueueReason {
 
 impl Backlog {
     /// Queues `first` and all later writes by the same writer.
+    #[inline]
     pub(super) fn add(&mut self, first: Dot, reason: QueueReason) {
         let pending = self.pending.entry(first.writer).or_insert_with(|| {
             self.order.push_back(first.writer);

@@ -129,6 +129,7 @@ impl<'a> LogView<'a> {
     }
 
     /// Returns the write with this counter, unless it has been superseded.
+    #[inline]
     pub(crate) fn get(self, counter: u64) -> Option<&'a Entry> {
         self.current(self.position(counter)).filter(|entry| entry.dot.counter == counter)
     }

@@ -55,6 +55,7 @@ impl Snapshot {
     }
 
     /// Like [`log`](Self::log), but never copies.
+    #[inline]
     pub(crate) fn view(&self, writer: NodeId) -> LogView<'_> {
         self.changed_log(writer).map_or_else(|| LogView::new(self.warm_boot_log(writer)), |log| log.view())
     }
@@ -74,7 +75,25 @@ impl Snapshot {
             .filter(|(_, version)| *version > 0)
     }
 
+    /// Collects [`versions`](Self::versions), copying the unchanged ones in bulk.
+    pub(crate) fn version_vector(&self) -> Vec<(NodeId, u64)> {
+        let mut boot = self.boot.as_ref().map_or(&[][..], |boot| boot.digest().versions());
+        let mut versions = Vec::with_capacity(boot.len().max(self.changed.len()));
+        for (writer, log) in self.changed.iter() {
+            let (unchanged, rest) =
+                boot.split_at(boot.iter().take_while(|(other, _)| other < writer).count());
+            versions.extend_from_slice(unchanged);
+            versions.push((*writer, log.version()));
+            boot = &rest[usize::from(rest.first().is_some_and(|(other, _)| other == writer))..];
+        }
+
+        versions.extend_from_slice(boot);
+        versions.retain(|(_, version)| *version > 0);
+        versions
+    }
+
     /// Replaces a writer's log without affecting existing clones.
+    #[inline]
     pub(crate) fn replace(&mut self, writer: NodeId, log: Arc<WriterLog>) {
         let lookup = self.index(writer);
         let is_gone = log.is_empty() && self.warm_boot_log(writer).is_empty();

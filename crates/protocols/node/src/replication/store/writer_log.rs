@@ -205,6 +205,7 @@ pub(crate) struct LogBuilder {
 const INDEXED_FROM: usize = 32;
 
 impl LogBuilder {
+    #[inline]
     pub(crate) fn new(log: LogView<'_>, new_writes: usize) -> Self {
         let mut entries = Vec::with_capacity(log.end() + new_writes);
         entries.extend(log.iter().cloned().map(Some));
@@ -223,6 +224,7 @@ impl LogBuilder {
     }
 
     /// Removes the existing write to `key`, returning whether there was one.
+    #[inline]
     pub(crate) fn replace(&mut self, key: &Key) -> bool {
         let index = match &mut self.index_by_key {
             Some(index_by_key) => index_by_key.remove(key),
@@ -237,6 +239,7 @@ impl LogBuilder {
         true
     }
 
+    #[inline]
     pub(crate) fn push(&mut self, entry: Entry) {
         if let Some(index_by_key) = &mut self.index_by_key {
             index_by_key.insert(entry.key.clone(), self.entries.len());
@@ -303,6 +306,7 @@ pub(crate) fn writes_bytes(writer_entries: &[Entry]) -> usize {
     }
 }
 
+#[inline(always)]
 fn entry_bytes(entry: &Entry) -> usize {
     let key = entry.key.len();
     let value = entry.value.len();

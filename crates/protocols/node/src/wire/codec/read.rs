@@ -59,11 +59,7 @@ pub(super) fn body(kind: u8, mut reader: Reader<'_>) -> Result<Body, DecodeError
         kind::MEMBERS => {
             let number = reader.varint()?;
             let first = u32::try_from(number >> 1).map_err(|_| DecodeError::Range)?;
-            let count = at_most(MEMBERS_PER_MESSAGE, reader.count(1)?)?;
-            let mut dense = Vec::with_capacity(count);
-            for _ in 0..count {
-                dense.push(MemberState::from_wire(reader.varint_u32()?));
-            }
+            let dense = member_states(&mut reader)?;
             Body::Members { first, more: number & 1 == 1, dense, updates: updates(&mut reader)? }
         }
         kind::DIGEST_REQUEST => Body::DigestRequest,
@@ -128,8 +124,24 @@ pub(super) fn member_id(reader: &mut Reader<'_>) -> Result<NodeId, DecodeError> 
     }
 }
 
+fn member_states(reader: &mut Reader<'_>) -> Result<Vec<MemberState>, DecodeError> {
+    let count = at_most(MEMBERS_PER_MESSAGE, reader.count(1)?)?;
+    let mut states = vec![MemberState::UNKNOWN; count];
+    for state in &mut states {
+        *state = MemberState::from_wire(reader.varint_u32()?);
+    }
+    Ok(states)
+}
+
+/// Most probes carry no updates.
+#[inline]
 fn updates(reader: &mut Reader<'_>) -> Result<Vec<Update>, DecodeError> {
-    let mut updates = Vec::new();
+    if reader.remaining() == 0 { Ok(Vec::new()) } else { nonempty_updates(reader) }
+}
+
+fn nonempty_updates(reader: &mut Reader<'_>) -> Result<Vec<Update>, DecodeError> {
+    // An update takes at least two bytes.
+    let mut updates = Vec::with_capacity((reader.remaining() / 2).min(64));
     while reader.remaining() > 0 {
         let member = member_id(reader)?;
         let bits = reader.varint()?;

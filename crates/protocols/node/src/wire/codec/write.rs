@@ -12,6 +12,7 @@ pub(super) struct Writer<'a, S> {
 }
 
 impl<S: Sink> Writer<'_, S> {
+    #[inline]
     pub(super) fn put_body(&mut self, body: &Body) {
         match body {
             Body::Ping { seq, is_retry, checksum, updates } => {
