@@ -57,7 +57,7 @@ def send_packets(node):
     from aioquic.quic.configuration import QuicConfiguration
     from aioquic.quic.connection import QuicConnection
 
-    configuration = QuicConfiguration(alpn_protocols=["rumormill/1"], max_datagram_frame_size=1200)
+    configuration = QuicConfiguration(alpn_protocols=["rumormill/2"], max_datagram_frame_size=1200)
     target = HOST, int(node.address.split(":")[1])
     counts, due = collections.Counter(), time.monotonic()
     with socket.socket(type=socket.SOCK_DGRAM) as noise, socket.socket(type=socket.SOCK_DGRAM) as dialer:

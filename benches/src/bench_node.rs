@@ -105,6 +105,36 @@ impl BenchNode {
         self.settle()
     }
 
+    /// Starts an exchange with `other`, which each of the two takes for `neighbor`, and runs it to the end.
+    pub(crate) fn sync_with(&mut self, other: &mut Self, neighbor: NodeId) {
+        let request = Message {
+            id_encoding: IdEncoding::FullId,
+            compression: Compression::None,
+            body: Body::SyncRequest,
+        };
+        let mut in_flight = vec![request];
+        let mut pair = [self, other];
+        while !in_flight.is_empty() {
+            let [receiver, _] = &mut pair;
+            for message in in_flight.drain(..) {
+                let mut bytes = Vec::new();
+                message.encode(&mut bytes);
+                receiver.node.handle_message(
+                    receiver.now,
+                    neighbor,
+                    Message::decode(&bytes).expect("a valid message"),
+                );
+            }
+            while let Some(output) = receiver.node.poll_output() {
+                match output {
+                    Output::Send { message, .. } => in_flight.push(message),
+                    other => receiver.answer(other),
+                }
+            }
+            pair.reverse();
+        }
+    }
+
     /// Writes the keys and values of `entries` and returns the number of messages sent.
     pub(crate) fn write(&mut self, entries: &[Entry]) -> usize {
         for Entry { key, value, .. } in entries.iter().cloned() {

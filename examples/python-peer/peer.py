@@ -152,7 +152,7 @@ def quic_configuration(node, secret):
     usage = x509.ExtendedKeyUsage([ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH])
     # Without a server_name, aioquic verifies the chain but skips the host name check.
     return QuicConfiguration(
-        alpn_protocols=["rumormill/1"],
+        alpn_protocols=["rumormill/2"],
         cadata=ca.public_bytes(Encoding.PEM),
         certificate=issue(f"CN=node {node}", key, names, usage),
         private_key=key,
@@ -182,7 +182,7 @@ class Link(QuicConnectionProtocol):
 
     def send(self, kind, *fields):
         if not self.quic_connection.is_closing():
-            message = bytes([0x40 | kind << 1]) + b"".join(fields)
+            message = bytes([0x80 | kind << 1]) + b"".join(fields)
             self.quic_connection.send_stream_data(self.stream, sized(message))
             self.transmit()
 

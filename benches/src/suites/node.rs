@@ -33,7 +33,31 @@ pub fn all() -> Vec<Benchmark> {
         let benchmark = Benchmark::new(format!("sync/{strategy}"), move || sync_for_a_second(strategy));
         benchmarks.push(if strategy.sends_full_state() { benchmark.counted_once() } else { benchmark });
     }
+    for name in ["digest", "merkle", "iblt"] {
+        let strategy = SyncStrategy::named(name).expect("a strategy");
+        benchmarks.push(Benchmark::new(format!("reconcile/{name}"), move || reconcile(strategy)));
+    }
     benchmarks
+}
+
+/// Both ends of an exchange that finds and transfers ten overwritten keys.
+fn reconcile(strategy: SyncStrategy) -> impl FnMut() {
+    let config = Config { rotate_every: NEVER, sync_interval: NEVER, ..Config::from(strategy) };
+    let mut ahead = BenchNode::syncing(config.clone(), MEMBERS);
+    let mut behind = BenchNode::syncing(config, MEMBERS);
+    let (neighbor, _) = ahead.last_probe();
+    // The first exchange builds the indexes.
+    ahead.sync_with(&mut behind, neighbor);
+    let mut entries = messages::writes(10, Values::Json);
+
+    move || {
+        for entry in &mut entries {
+            entry.dot.counter = ahead.version(entry.dot.writer) + 1;
+        }
+        ahead.receive(neighbor, Body::Delta { complete: false, entries: entries.clone() });
+        ahead.sync_with(&mut behind, neighbor);
+        assert_eq!(behind.applied_writes(), ahead.applied_writes(), "all writes arrive");
+    }
 }
 
 /// One second of a node with its own copy of the state: it applies ten writes and spreads them. Under a

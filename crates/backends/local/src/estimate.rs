@@ -80,7 +80,7 @@ pub(crate) fn memory_bytes(scenario: &Scenario, footprint: &Footprint, processes
     let connection_sets = nodes as f64 + JOIN_CONNECTION_SETS * nodes.min(2 * joining) as f64;
 
     processes as f64 * PROCESS_BYTES
-        + nodes as f64 * NODE_BYTES
+        + nodes as f64 * (NODE_BYTES + scenario.changed_keys_per_node() * footprint.changed_key_bytes)
         + connection_sets * connections * Footprint::CONNECTION_BYTES
         + state_bytes(scenario, processes)
         + traffic_bytes(scenario)

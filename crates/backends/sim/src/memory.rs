@@ -61,6 +61,7 @@ impl Sim {
             .random_write_count()
             .min(recent_writes + scenario.workload.writers.nodes().len().min(nodes) as f64);
         bytes_per_node += kept_writes * DELIVERY_BYTES;
+        bytes_per_node += scenario.changed_keys_per_node() * footprint.changed_key_bytes;
 
         PROCESS_BYTES + nodes as f64 * (bytes_per_node + nodes as f64 * footprint.member_bytes)
     }

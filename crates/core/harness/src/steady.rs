@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use rumormill_protocol::MessageCategory;
 use rumormill_scenario::Scenario;
 
 use crate::{Cluster, TimedEvent, progress::Ticker, stop::Abort};
@@ -31,13 +32,13 @@ pub(crate) fn wait_until_steady(
 ) -> Result<Option<f64>, Abort> {
     let window = WINDOW_MIN.max(2 * scenario.node.capabilities.period);
     let tiny = (cluster.nodes() * TINY_BYTES_PER_NODE) as u64;
-    let mut sent = cluster.sample_progress()?.sent.wire_bytes(scenario.network.ip);
+    let mut sent = sent_bytes(scenario, cluster)?;
     let mut last = None;
     let mut change = 0.0;
 
     for _ in 0..WINDOWS_MAX {
         let elapsed = run_idle(cluster, ticker, window, record)?;
-        let total = cluster.sample_progress()?.sent.wire_bytes(scenario.network.ip);
+        let total = sent_bytes(scenario, cluster)?;
         let window_bytes = (total.saturating_sub(sent) as f64 * window.div_duration_f64(elapsed)) as u64;
         sent = total;
 
@@ -83,6 +84,15 @@ fn run_idle(
     }
 
     Ok(cluster.sample_time() - began)
+}
+
+/// The traffic that should level off. Full syncs are too rare for that, so then we count the other messages.
+fn sent_bytes(scenario: &Scenario, cluster: &mut dyn Cluster) -> Result<u64, Abort> {
+    let sent = cluster.sample_progress()?.sent;
+    if scenario.node.capabilities.has_full_syncs {
+        return Ok(sent.compressed.iter().sum::<u64>() - sent.compressed[MessageCategory::FullState.index()]);
+    }
+    Ok(sent.wire_bytes(scenario.network.ip))
 }
 
 /// The difference between two windows, as a fraction of the larger.

@@ -16,6 +16,8 @@ pub struct ProtocolCapabilities {
     pub gossip_interval: Duration,
     /// The sync strategy, if the protocol offers a choice.
     pub sync: Option<SyncStrategyInfo>,
+    /// Whether nodes add occasional full-state transfers to their sync strategy.
+    pub has_full_syncs: bool,
     /// How long a vote for a leader remains valid, if the protocol has elections.
     pub election_lease: Option<Duration>,
     /// How long an adaptive failure detector needs to learn typical arrival intervals, or zero with fixed

@@ -17,6 +17,8 @@ pub struct Footprint {
     pub quic_node_bytes: f64,
     /// Additional memory per known member of a simulated node, in bytes.
     pub member_bytes: f64,
+    /// Additional memory for each write that a node has gained or lost since the warm boot, in bytes.
+    pub changed_key_bytes: f64,
     /// Number of connections that a real node keeps in a large cluster.
     pub connections: usize,
     /// A real node's traffic, excluding full states and digests, if an estimate exists.
@@ -52,6 +54,7 @@ impl Footprint {
             node_bytes,
             quic_node_bytes: node_bytes * QUIC_FACTOR,
             member_bytes,
+            changed_key_bytes: 0.0,
             connections: 8,
             packet_rates: None,
             state_bytes_per_second: 0.0,

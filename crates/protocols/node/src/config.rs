@@ -52,6 +52,8 @@ pub struct Config {
     pub sync_interval: Duration,
     /// Number of peers per anti-entropy round.
     pub fanout: usize,
+    /// Interval between additional full-state exchanges, if there are any.
+    pub full_sync_interval: Option<Duration>,
     /// Whether messages are compressed.
     pub compression: Compression,
     /// Whether this node writes [patches](crate::patch). It reads them either way.

@@ -32,6 +32,7 @@ mod node;
 pub mod patch;
 mod quorum;
 mod replication;
+pub mod riblt;
 mod settings;
 mod shared_cache;
 mod sync;
@@ -49,7 +50,7 @@ pub use replication::{
 };
 pub use settings::{CompressionMode, Election, LifeguardMode, NodeSettings, PeersMode};
 pub use shared_cache::SharedCache;
-pub use wire::{Body, Digest, Hello, IdEncoding, Message, StateChecksum, Update, Wave};
+pub use wire::{Body, Branch, Digest, Hello, IdEncoding, Message, Reconcile, StateChecksum, Update, Wave};
 
 /// Returns the protocols this crate implements, which is just [`Node`].
 pub fn all() -> Vec<Arc<dyn AnySpec>> {

@@ -135,10 +135,18 @@ impl Protocol for Node {
             Body::Inventory { is_reply, dots } => {
                 self.replication.replica.handle_inventory(cx, from, is_reply, dots);
             }
-            ref body @ (Body::SyncRequest | Body::Graft | Body::Prune | Body::Wave(_)) => {
-                self.replication.strategy.handle_message(&mut self.replication.replica, cx, from, body);
+            Body::SyncRequest | Body::Reconcile(_) | Body::Graft | Body::Prune | Body::Wave(_) => {
+                self.replication.strategy.handle_message(
+                    &mut self.replication.replica,
+                    cx,
+                    from,
+                    &message.body,
+                );
             }
             Body::FullState(page) => self.replication.handle_full_state(cx, from, &page),
+            Body::FullStateRequest { is_reply } => {
+                self.replication.replica.handle_full_state_request(cx, from, is_reply);
+            }
             Body::Election(election) => self.quorum.handle_election(cx, from, election),
             Body::Proposal(proposal) => self.quorum.handle_proposal(cx, from, proposal),
         }
@@ -284,7 +292,10 @@ impl View for Node {
     fn counter(&self, counter: Counter) -> u64 {
         match counter {
             Counter::WritesReceived => self.replication.replica.received(),
-            _ => self.replication.strategy.counter(counter),
+            _ => {
+                self.replication.strategy.counter(counter)
+                    + self.replication.replica.full_sync.counter(counter)
+            }
         }
     }
 }
@@ -317,6 +328,7 @@ impl Node {
         self.membership.begin(cx);
         cx.gossip_phase = cx.random_fraction_of(Subsystem::Replication, cx.config.gossip_interval);
         self.replication.strategy.begin(cx);
+        self.replication.replica.full_sync.begin(cx);
         self.quorum.begin(cx);
     }
 

@@ -8,6 +8,7 @@ mod applied_log;
 mod batches;
 mod catch_up;
 mod cursor;
+mod full_sync;
 mod gaps;
 mod local_writes;
 mod missing;
@@ -26,10 +27,11 @@ use self::{
     applied_log::AppliedLog,
     catch_up::CatchUp,
     cursor::Cursor,
+    full_sync::FullSync,
     local_writes::LocalWrites,
     missing::MissingWrites,
     outbox::Outbox,
-    store::{NodeStore, StatePage, WarmBootState, expires},
+    store::{KeyIndex, NodeStore, StatePage, WarmBootState, expires},
 };
 pub(crate) use self::{
     batches::shared_digests,
@@ -63,7 +65,7 @@ pub(crate) enum Reconciliation {
     /// From a log of applied writes with a cursor for each peer. Probes then carry a hash of the state.
     #[default]
     Log,
-    /// From the peer's versions alone.
+    /// From the peer's versions or hashes alone.
     Versions,
     /// The strategy doesn't track what peers have, and always sends everything.
     FullState,
@@ -90,6 +92,7 @@ pub(crate) struct Replica {
     peers_awaiting_writes: BTreeSet<NodeId>,
     pub(crate) missing: MissingWrites,
     pub(crate) catch_up: CatchUp,
+    pub(crate) full_sync: FullSync,
     /// Rate limit for comparing writes from past generations.
     next_gap_check: Time,
     /// Number of writes received, including duplicates.
@@ -109,6 +112,11 @@ impl Replica {
         &self.store
     }
 
+    /// See [`NodeStore::update_index`].
+    pub(crate) fn update_index(&mut self, index: &mut KeyIndex) -> Vec<u64> {
+        self.store.update_index(index)
+    }
+
     pub(crate) fn log_end(&self) -> u64 {
         self.log.end()
     }
@@ -117,10 +125,10 @@ impl Replica {
         self.reconciliation == Reconciliation::Log
     }
 
-    /// Returns the number of writes received, including duplicates. Always 0 without a log, because identical
-    /// parts of the state are then skipped without being counted.
+    /// Returns the number of writes received, including duplicates. Always 0 without a log or with full syncs,
+    /// because identical parts of the state are then skipped without being counted.
     pub(crate) fn received(&self) -> u64 {
-        if self.keeps_log() { self.received } else { 0 }
+        if self.keeps_log() && self.full_sync.due_at().is_none() { self.received } else { 0 }
     }
 
     /// Loads the warm boot state.
@@ -143,6 +151,7 @@ impl Replica {
     pub(crate) fn close_link(&mut self, peer: NodeId, link: LinkSet) {
         self.forget_link(link);
         self.catch_up.forget(peer);
+        self.full_sync.requested.remove(&peer);
         self.outboxes.remove(peer);
         if self.cursors.remove(peer).is_some() {
             self.peers_awaiting_writes.remove(&peer);
@@ -159,6 +168,12 @@ impl Replica {
         self.store.expire(writer, cx.members.state(writer).generation());
         cx.state_divergence.record_change(cx.now);
         self.summarize(cx);
+    }
+
+    /// Whether only the logs that we don't share with a page's sender can matter. That isn't so once we have
+    /// expired some of the warm boot's writes.
+    fn can_skip_shared_logs(&self, page: &StatePage) -> bool {
+        page.shares_warm_boot_with(self.store.state()) && !self.store.has_expired_writes()
     }
 
     /// Emits the events for a newly stored write, including any conflicts on shared keys.
@@ -217,12 +232,11 @@ impl Replication {
 
     /// Merges one page of a peer's full state.
     pub(crate) fn handle_full_state(&mut self, cx: &mut Context, from: NodeId, page: &StatePage) {
-        // We can't skip the logs we share with the sender if we track duplicates, or if we have expired some
-        // of the warm boot's writes.
-        if !page.shares_warm_boot_with(self.replica.store.state())
-            || self.replica.keeps_log()
-            || self.replica.store.has_expired_writes()
-        {
+        if self.replica.reconciliation != Reconciliation::FullState {
+            return self.repair_from_page(cx, from, page);
+        }
+
+        if !self.replica.can_skip_shared_logs(page) {
             for writer_entries in page.by_writer() {
                 self.apply(cx, from, writer_entries);
             }

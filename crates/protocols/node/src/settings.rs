@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use rumormill_protocol::{
     KeyExpiry, Preset, ProtocolCapabilities, SettingConflict, Settings, SyncStrategyInfo, choices,
-    settings::{As, DAY, HOUR, Integer, Interval, Number, SECOND, Span, cluster_wide},
+    settings::{As, DAY, HOUR, Integer, Interval, Number, OptionalInterval, SECOND, Span, cluster_wide},
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -22,8 +22,8 @@ pub struct NodeSettings {
     #[serde(with = "As::<SyncStrategy>")]
     #[schemars(transform = cluster_wide)]
     pub sync: SyncStrategy,
-    /// Interval between anti-entropy rounds of a periodic strategy (`full`, `digest`, `delta` or
-    /// `delta-push`). An unfinished exchange delays the next one.
+    /// Interval between anti-entropy rounds of a periodic strategy (any but `delta-tree` and `rumor`).
+    /// An unfinished exchange delays the next one.
     #[default(Duration::from_secs(1))]
     #[serde(with = "Interval")]
     pub sync_interval: Duration,
@@ -32,6 +32,10 @@ pub struct NodeSettings {
     #[default(1)]
     #[serde(with = "Integer::<1, 64>")]
     pub fanout: usize,
+    /// Interval at which each node also exchanges its whole state with one peer, like memberlist's push/pull.
+    /// Doesn't apply to the `full` strategy.
+    #[serde(with = "As::<OptionalInterval>")]
+    pub full_sync_interval: Option<Duration>,
     /// Probe interval. With `peers = "sticky"`, a node only probes every other period as long as none of
     /// its neighbors is suspected.
     #[default(Duration::from_secs(1))]
@@ -67,8 +71,8 @@ pub struct NodeSettings {
     #[default(3)]
     #[serde(with = "Integer::<1, 64>")]
     pub gossip_fanout: usize,
-    /// How a node selects peers to probe and sync with. Only strategies without per-link state, such as
-    /// full and digest, support both sticky and uniform peers.
+    /// How a node selects peers to probe and sync with. Only `full`, `digest`, `merkle` and `iblt`
+    /// support both sticky and uniform peers.
     #[default(PeersMode::Auto)]
     pub peers: PeersMode,
     /// Number of overlay neighbors per node. Must be even.
@@ -216,6 +220,7 @@ impl From<&NodeSettings> for Config {
             sync: node.sync,
             sync_interval: if_read(SyncSetting::SyncInterval).sync_interval,
             fanout: if_read(SyncSetting::Fanout).fanout,
+            full_sync_interval: if node.sync.sends_full_state() { None } else { node.full_sync_interval },
             compression: match node.compression {
                 CompressionMode::Zstd => Compression::Zstd,
                 // The content doesn't come from the settings.
@@ -311,7 +316,7 @@ impl Settings for NodeSettings {
             return conflict(
                 "peers",
                 problem,
-                "remove `node.peers`, or set `node.sync` to `full` or `digest`, which support either value",
+                "remove `node.peers`, or set `node.sync` to `full`, `digest`, `merkle` or `iblt`",
             );
         }
 
@@ -320,7 +325,7 @@ impl Settings for NodeSettings {
             return conflict(
                 "fanout",
                 problem,
-                "raise `node.neighbors`, or set `node.peers=uniform` with `full` or `digest` sync",
+                "raise `node.neighbors`, or set `node.peers=uniform` if the sync strategy supports it",
             );
         }
 
@@ -345,6 +350,7 @@ impl Settings for NodeSettings {
                 description: definition.description,
                 interval: definition.is_periodic.then_some(self.sync_interval),
             }),
+            has_full_syncs: Config::from(self).full_sync_interval.is_some(),
             period: self.protocol_period,
             probe_timeout: Some(self.probe_timeout),
             gossip_interval: self.gossip_interval,

@@ -9,6 +9,8 @@ mod delta_push;
 mod delta_tree;
 mod digest;
 mod full;
+mod iblt;
+mod merkle;
 mod periodic;
 mod recent;
 mod rumor;
@@ -34,6 +36,8 @@ const STRATEGIES: &[StrategyDefinition] = &[
     delta_push::DEFINITION,
     delta_tree::DEFINITION,
     rumor::DEFINITION,
+    merkle::DEFINITION,
+    iblt::DEFINITION,
 ];
 
 /// Everything the rest of the program knows about a strategy.
@@ -54,7 +58,7 @@ pub(crate) struct StrategyDefinition {
     warm_up: fn(&Config, usize, f64) -> Duration,
     /// A strategy that sends full state or digests must report their average bytes per `node.sync_interval`
     /// here.
-    pub(crate) cost: fn(&Config, &ClusterShape) -> TrafficEstimate,
+    cost: fn(&Config, &ClusterShape) -> CostEstimate,
     /// Creates the state of one node.
     start: fn() -> Box<dyn Strategy>,
 }
@@ -71,18 +75,20 @@ pub(crate) enum SyncSetting {
     Children,
 }
 
-/// A rough estimate of a strategy's traffic, used only to decide whether a cluster fits on a machine.
+/// A rough estimate of a strategy's cost, used only to decide whether a cluster fits on a machine.
 #[derive(Default)]
-pub(crate) struct TrafficEstimate {
+pub(crate) struct CostEstimate {
     /// Packets that each node sends per write in the cluster.
     pub(crate) packets_per_write: f64,
     /// The packet rate per node at which writes start to share packets.
     pub(crate) write_packets_per_second_max: f64,
     /// Cluster-wide traffic that grows with the state rather than with the write rate.
     pub(crate) state_bytes_per_second: f64,
+    /// Memory per node for each write that it has gained or lost since the warm boot.
+    pub(crate) changed_key_bytes: f64,
 }
 
-impl TrafficEstimate {
+impl CostEstimate {
     /// Without a tree, a write or its version crosses most of a node's connections.
     const PACKETS_PER_FLOODED_WRITE: f64 = 7.0;
 }
@@ -168,6 +174,15 @@ impl Config {
             }
         }
         configs
+    }
+
+    /// Estimates the cost of the strategy and of any full syncs.
+    pub(crate) fn cost(&self, cluster: &ClusterShape) -> CostEstimate {
+        let mut cost = (self.sync.definition().cost)(self, cluster);
+        if let Some(interval) = self.full_sync_interval {
+            cost.state_bytes_per_second += full::round_bytes(cluster) / interval.as_secs_f64();
+        }
+        cost
     }
 
     /// Returns the time from the first write until traffic reaches a steady state. Requires at least two

@@ -3,9 +3,11 @@
 mod codec;
 mod id_encoding;
 mod message;
+mod reconcile;
 
 pub(crate) use self::id_encoding::{FULL_ID_BYTES, encode_writer_ranges, key_header, member_id_bytes};
 pub use self::{
     id_encoding::IdEncoding,
     message::{Body, Digest, Hello, Message, StateChecksum, Update, Wave},
+    reconcile::{Branch, Reconcile},
 };

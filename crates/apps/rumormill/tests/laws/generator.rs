@@ -33,6 +33,7 @@ pub(crate) const NODE: Menu<'_> = &[
     ("node.compression", 0.3, ANY),
     ("node.patches", 0.3, "true"),
     ("node.election", 0.3, ANY),
+    ("node.full_sync_interval", 0.15, "'30s', '7s'"),
 ];
 
 pub(crate) const NETWORK: Menu<'_> = &[
@@ -102,7 +103,7 @@ pub(crate) fn scenarios(fixed: &str, menus: &[Menu<'_>]) -> BoxedStrategy<Scenar
         let mut scenario = base.clone();
         scenario.0.extend(chosen.0);
         scenario.set("seed", seed);
-        if !matches!(scenario.text("node.sync"), Some("full" | "digest")) {
+        if !matches!(scenario.text("node.sync"), Some("full" | "digest" | "merkle" | "iblt")) {
             scenario.0.remove("node.peers");
         }
 

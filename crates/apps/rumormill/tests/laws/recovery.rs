@@ -110,6 +110,30 @@ fn replicas_hold_what_was_written_with_a_dictionary_and_patches() {
     });
 }
 
+#[test]
+fn comparing_hashes_ends_with_equal_replicas() {
+    let fixed = "phases.warm_up = '1s'; phases.measure = '25s'; phases.cool_down = '5m'";
+    let cluster = [
+        ("fault", 0.25, ISOLATED_RESTART),
+        ("fidelity", 0.2, "'quic'"),
+        ("node.sync", 1.0, "'merkle'"),
+        ("node.peers", 0.5, ANY),
+        ("cluster.nodes", 1.0, "7, 12, 25"),
+        ("cluster.keys_per_node", 0.6, "1, 150"),
+        ("network.loss", 1.0, "0.01, 0.05"),
+        ("workload.writes_per_second", 1.0, "5, 50"),
+        ("workload.delete_fraction", 1.0, "0.05, 0.4"),
+    ];
+    let kinds = |kind: &str| ["restart", "partition", "leave", "crash", "join_storm"].contains(&kind);
+    let scenarios = with_faults(scenarios(fixed, &[NETWORK, WORKLOAD, &cluster]), 1..=3, &[FAULT], kinds);
+    check("hashes", 5, scenarios.prop_map(limit_state), |merkle| {
+        let mut iblt = merkle.clone();
+        iblt.set("node.sync", "iblt");
+        replicas_are_equal(&run(merkle)?.row())?;
+        replicas_are_equal(&run(&iblt)?.row())
+    });
+}
+
 /// Reduces the keys, and then the values, until the state is quick to simulate and fits a slow link.
 fn limit_state(mut scenario: Scenario) -> Scenario {
     let total =

@@ -85,7 +85,7 @@ fn a_sweep_needs_a_case_that_reads_its_key() {
     let dry_run = |arguments: &str| output(dir.path(), &format!("{arguments} --on sim --dry-run"));
 
     for (arguments, hint) in [
-        ("run --set node.sync_interval=250ms,1s", "full, digest, delta and delta-push"),
+        ("run --set node.sync_interval=250ms,1s", "full, digest, delta, delta-push, merkle and iblt"),
         ("load --sync delta --set node.children=2,4", "--sync delta-tree"),
         ("run --set network.loss_burst=1,4", "keys network.loss_burst"),
         ("run --protocol foca --state-size 1kB,2kB", "keys cluster.state_bytes"),

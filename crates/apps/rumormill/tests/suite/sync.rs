@@ -60,6 +60,29 @@ fn full_state_bandwidth_is_proportional_to_the_fanout() {
 }
 
 #[test]
+fn a_full_sync_costs_one_round_of_full_state() {
+    let scenario =
+        "cluster = { nodes = 20, keys_per_node = 8 }\nworkload.writes_per_second = 5\nphases.measure = '20s'";
+    let with = |options: &str| bandwidth(&measure(scenario, &format!("run --sync {options}")));
+    let full = with("full");
+    for sync in ["delta", "delta-tree", "rumor"] {
+        let added = with(&format!("{sync} --set node.full_sync_interval=10s")) - with(sync);
+        assert!((0.9..1.1).contains(&(added * 10.0 / full)), "{sync}: {added} vs. {full}");
+    }
+}
+
+/// An exchange that worked in only one direction would take twice as long.
+#[test]
+fn hashes_converge_as_fast_as_digests() {
+    let scenario = "cluster = { nodes = 40, keys_per_node = 8 }\nworkload.writes_per_second = 10\nphases.measure = '10s'";
+    for peers in ["sticky", "uniform"] {
+        let runs = measure(scenario, &format!("run --sync digest,merkle,iblt --set node.peers={peers}"));
+        let [digest, merkle, iblt] = [0, 1, 2].map(|row| micros(&runs[row]["metrics"]["convergence"]));
+        assert!(merkle.max(iblt) < digest * 11 / 10, "{peers}: {digest}, {merkle}, {iblt}");
+    }
+}
+
+#[test]
 fn pushing_to_all_other_nodes_takes_one_round() {
     let scenario = "cluster.nodes = 4\nworkload.writes_per_second = 20\nnode.fanout = 3";
     let result = measure(scenario, "run --sync delta-push");

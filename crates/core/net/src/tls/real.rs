@@ -32,7 +32,7 @@ use super::{
 use crate::{Credentials, server_name};
 
 /// The ALPN protocol ID for connections between nodes.
-pub const ALPN: &[u8] = b"rumormill/1";
+pub const ALPN: &[u8] = b"rumormill/2";
 
 /// The name of this crypto provider.
 pub const CRYPTO_PROVIDER: &str = "rustls/ring";

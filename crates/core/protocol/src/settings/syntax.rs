@@ -186,3 +186,22 @@ impl<const MIN_MS: u64, const MAX_MS: u64> Syntax for DurationIn<MIN_MS, MAX_MS>
         range_schema("integer", 0.0, 0.0, &format!("a duration from {min} to {max}"))
     }
 }
+
+/// The syntax of an [`Interval`] that may be `"none"`.
+pub struct OptionalInterval;
+
+impl Syntax for OptionalInterval {
+    type Parsed = Option<Duration>;
+
+    fn read(value: &Value) -> Option<Option<Duration>> {
+        if value.as_str() == Some("none") { Some(None) } else { DurationIn::<1, DAY>::read(value).map(Some) }
+    }
+
+    fn write(interval: Option<Duration>) -> Value {
+        interval.map_or_else(|| "none".into(), DurationIn::<1, DAY>::write)
+    }
+
+    fn schema() -> Schema {
+        value_schema(&["string"], r#""none", or a duration from "1ms" to "1day""#)
+    }
+}

@@ -25,6 +25,15 @@ impl Scenario {
         data.bytes as f64 * value_copies + data.keys as f64 * key_bytes
     }
 
+    /// Estimates how many writes an average node gains or loses relative to the initial state. An overwrite
+    /// counts as both, and a node that starts empty gains everything.
+    pub fn changed_keys_per_node(&self) -> f64 {
+        let keys = self.stored_data().keys as f64;
+        let writes = self.random_write_count() + self.fixed_writes().count as f64;
+        let empty_fraction = (self.empty_starts() as f64 / self.total_nodes() as f64).min(1.0);
+        empty_fraction * keys + (1.0 - empty_fraction) * 2.0 * writes.min(keys)
+    }
+
     fn index_copies(&self) -> f64 {
         if self.cluster.keys_per_node < COPIED_KEYS_MIN {
             return 0.0;

@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use rand::RngExt;
+use rand::{RngExt, seq::IndexedRandom};
 use rumormill_protocol::{
     Channel, Event, MessageCategory, NodeId, Output, Random, StartParams, Status, Time, seeded_rng,
 };
@@ -165,9 +165,12 @@ impl Context {
 
         let id_encoding =
             if body.has_no_member_ids() { IdEncoding::FullId } else { self.links.id_encoding(to) };
-        // Member indexes don't compress, and trying would dominate the cost of the message.
-        let is_short = matches!(body, Body::Updates(_)) && id_encoding != IdEncoding::FullId;
-        let compression = if is_short { Compression::None } else { self.config.compression.clone() };
+        // Member indexes and hashes don't compress, and trying would dominate the cost of the message.
+        let compression = match body {
+            Body::Updates(_) if id_encoding != IdEncoding::FullId => Compression::None,
+            Body::Reconcile(_) => Compression::None,
+            _ => self.config.compression.clone(),
+        };
         self.output(Output::Send {
             to,
             channel,
@@ -256,6 +259,18 @@ impl Context {
     /// Up to `count` other members, uniformly at random.
     pub(crate) fn random_members(&mut self, part: Subsystem, count: usize) -> Vec<NodeId> {
         random_members(self.start.me, &self.members, count, &mut self.random[part])
+    }
+
+    /// Draws a connected neighbor, or any member if peers are uniform, that isn't `taken`.
+    pub(crate) fn random_sync_peer(&mut self, taken: &[NodeId]) -> Option<NodeId> {
+        if self.config.has_persistent_neighbors() {
+            let mut neighbors = self.connected_neighbors();
+            neighbors.retain(|peer| !taken.contains(peer));
+            neighbors.choose(&mut self.random[Subsystem::Replication]).copied()
+        } else {
+            let members = self.random_members(Subsystem::Replication, taken.len() + 1);
+            members.into_iter().find(|peer| !taken.contains(peer))
+        }
     }
 
     /// The neighbors that are connected, in ascending order.

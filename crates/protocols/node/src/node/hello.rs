@@ -48,6 +48,7 @@ impl Node {
                 &mut self.cx,
                 hello_outcome,
             );
+            self.replication.replica.send_requested_state(&mut self.cx, from);
 
             // Both ends see that the tables match, so only the lower ID makes the offer.
             if mine.members_hash == theirs.members_hash && self.cx.start.me < from {

@@ -163,7 +163,7 @@ impl PeerLinks {
 
     /// Whether the connection is open but hasn't delivered a Hello yet. Anything that arrives before the
     /// Hello was queued before the peer knew of this connection.
-    pub(in crate::node) fn awaits_first_hello(&self, peer: NodeId) -> bool {
+    pub(crate) fn awaits_first_hello(&self, peer: NodeId) -> bool {
         self.links.get(peer).is_some_and(|link| link.awaits_first_hello)
     }
 

@@ -8,7 +8,7 @@ use rumormill_protocol::{
 
 use crate::{
     Config, Node, NodeSettings, Peers, config::Compression, dictionary::Dictionary,
-    membership::detector::PERIODS_PER_PROBE, sync::TrafficEstimate,
+    membership::detector::PERIODS_PER_PROBE, sync::CostEstimate,
 };
 
 /// Maximum QUIC ack delay between neighbors. Kept short because it delays loss recovery, and with it every
@@ -53,7 +53,7 @@ impl ProtocolSpec for Node {
     }
 
     fn footprint(node: &NodeSettings, cluster: &ClusterShape) -> Footprint {
-        let cost = (node.sync.definition().cost)(&Config::from(node), cluster);
+        let cost = Config::from(node).cost(cluster);
         Footprint {
             connections: match node.peer_selection() {
                 Peers::Sticky => node.neighbors,
@@ -61,6 +61,7 @@ impl ProtocolSpec for Node {
             },
             packet_rates: Some(packet_rates(node, cluster, &cost)),
             state_bytes_per_second: cost.state_bytes_per_second,
+            changed_key_bytes: cost.changed_key_bytes,
             ..Footprint::typical(cluster)
         }
     }
@@ -80,7 +81,7 @@ impl NodeSettings {
     }
 }
 
-fn packet_rates(node: &NodeSettings, cluster: &ClusterShape, cost: &TrafficEstimate) -> PacketRates {
+fn packet_rates(node: &NodeSettings, cluster: &ClusterShape, cost: &CostEstimate) -> PacketRates {
     let periods_per_probe = match node.peer_selection() {
         Peers::Sticky => PERIODS_PER_PROBE,
         Peers::Uniform => 1,

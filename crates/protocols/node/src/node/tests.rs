@@ -85,8 +85,8 @@ impl Node {
             }
             Body::FlowAckRequest => send_flow_ack(cx, from),
             Body::FlowAck { arrived_at_us } => replication.replica.handle_flow_ack(cx, from, arrived_at_us),
-            ref body @ (Body::SyncRequest | Body::Graft | Body::Prune | Body::Wave(_)) => {
-                replication.strategy.handle_message(&mut replication.replica, cx, from, body);
+            Body::SyncRequest | Body::Reconcile(_) | Body::Graft | Body::Prune | Body::Wave(_) => {
+                replication.strategy.handle_message(&mut replication.replica, cx, from, &body);
             }
             other => panic!("{other:?}"),
         }

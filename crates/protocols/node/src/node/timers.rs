@@ -22,6 +22,7 @@ enum Timer {
     /// Flush batched writes.
     Batch,
     SyncRound,
+    FullSync,
     /// Request missing writes from the next peer.
     CatchUp,
     /// Dial all seeds, or release them after the join.
@@ -40,7 +41,7 @@ enum Timer {
 }
 
 impl Timer {
-    const ALL: [Self; 16] = [
+    const ALL: [Self; 17] = [
         Self::Neighbors,
         Self::Suspicion,
         Self::Probe,
@@ -48,6 +49,7 @@ impl Timer {
         Self::Gossip,
         Self::Batch,
         Self::SyncRound,
+        Self::FullSync,
         Self::CatchUp,
         Self::Seeds,
         Self::LocalWrites,
@@ -81,6 +83,7 @@ impl Node {
             Timer::Batch => self.replication.replica.next_batch(),
             Timer::Flood => self.membership.next_flood(&self.cx).map(|at| at.max(self.cx.now)),
             Timer::SyncRound => self.replication.strategy.deadline(SyncTimer::Round),
+            Timer::FullSync => self.replication.replica.full_sync.due_at(),
             Timer::CatchUp => self.replication.replica.source_deadline(),
             Timer::Seeds => self.seeds_due,
             Timer::LocalWrites => self.replication.next_recovery(),
@@ -135,6 +138,7 @@ impl Node {
             Timer::SyncRound | Timer::SyncMaintenance => {
                 self.replication.strategy.handle_timeout(&mut self.replication.replica, cx);
             }
+            Timer::FullSync => self.replication.replica.start_full_sync(cx),
             Timer::CatchUp => self.replication.replica.request_next(cx),
             Timer::Seeds if cx.stage == Stage::Joining => self.dial_seeds(),
             Timer::Seeds => self.release_seeds(),

@@ -98,7 +98,7 @@ impl Replica {
     /// Sends our digest to the next source, unless the current one is still active.
     pub(crate) fn request_next(&mut self, cx: &mut Context) {
         if let Some(source) = self.catch_up.start_next_source(cx.now, request_timeout(cx)) {
-            self.catch_up.is_bootstrapping |= self.store.versions().all(|(writer, _)| writer == cx.start.me);
+            self.catch_up.is_bootstrapping |= self.store.logs().all(|(writer, _)| writer == cx.start.me);
             for digest in digests(&self.store) {
                 cx.send(source, Channel::Stream, MessageCategory::Digest, Body::Digest(digest));
             }

@@ -22,6 +22,7 @@ use crate::{
     util::{
         TokenBucket, earliest,
         limits::{CHUNK_BYTES, MAX_DIGEST_ENTRIES},
+        mix2,
     },
     wire::Body,
 };
@@ -35,12 +36,17 @@ const LATE_FLOW_ACK: Range<Duration> = Duration::from_millis(750)..Duration::fro
 /// A peer is considered reachable for this long after a flow ack, plus two RTTs.
 const REACHABLE_AFTER_FLOW_ACK: Duration = Duration::from_secs(1);
 
+/// Maximum number of queued comparison steps per peer. Each takes up to about 10 kB.
+const COMPARISONS_MAX: usize = 256;
+
 /// One peer's send queue and flow control state.
 #[derive(Debug, Default)]
 pub(super) struct Outbox {
     backlog: Backlog,
     /// Remaining pages of a full-state transfer.
     pages: VecDeque<StatePage>,
+    /// Steps of hash-based comparisons. They yield to values, which shrink the difference.
+    comparisons: VecDeque<Body>,
     window: Window,
     batches: TokenBucket,
     /// When the last batch was sent. Messages sent at the same instant share its packets and need no token.
@@ -123,17 +129,27 @@ impl Replica {
         request_flow_ack(cx, peer, &mut self.outbox(peer).window);
     }
 
-    /// How many bytes can be sent to `peer` between flow ack requests.
-    pub(crate) fn burst_bytes(&self, peer: NodeId) -> usize {
-        self.outboxes
-            .get(peer)
-            .map_or(0, |outbox| outbox.window.flow_ack_bytes().min(outbox.window.message_bytes()))
+    /// Queues a full-state transfer.
+    pub(crate) fn queue_state(&mut self, cx: &mut Context, to: NodeId) {
+        let outbox = self.outboxes.get_or_insert_default(to);
+        let estimate_seed = mix2(cx.now.nanos(), u64::from(to.0));
+        let pages = if cx.config.bundles_pages {
+            let burst_bytes = outbox.window.flow_ack_bytes().min(outbox.window.message_bytes());
+            self.store.state().bundles(estimate_seed, burst_bytes)
+        } else {
+            self.store.state().pages(estimate_seed)
+        };
+        outbox.pages = pages.into();
+        self.send_backlog(cx, to);
     }
 
-    /// Queues a full-state transfer.
-    pub(crate) fn queue_pages(&mut self, cx: &mut Context, to: NodeId, pages: Vec<StatePage>) {
-        self.outbox(to).pages = pages.into();
-        self.send_backlog(cx, to);
+    /// Queues a step of a hash-based comparison. If too many are waiting, the step is dropped, and a later
+    /// round finds the same difference.
+    pub(crate) fn queue_comparison(&mut self, cx: &mut Context, to: NodeId, body: Body) {
+        if cx.links.is_up(to) && self.outbox(to).comparisons.len() < COMPARISONS_MAX {
+            self.outbox(to).comparisons.push_back(body);
+            self.send_backlog(cx, to);
+        }
     }
 
     /// Sends a message immediately if the peer is connected, charging `bytes` to its window.
@@ -257,7 +273,10 @@ impl Replica {
                 continue;
             }
             if outbox.backlog.is_empty() {
-                return;
+                let Some(body) = outbox.comparisons.pop_front() else { return };
+                outbox.window.record_sent(body.bytes(cx.links.id_encoding(to)));
+                cx.send(to, Channel::Stream, MessageCategory::Digest, body);
+                continue;
             }
 
             // Pushes are rate limited so that they form batches, but repairs go out immediately.
@@ -272,7 +291,7 @@ impl Replica {
             }
 
             let bytes_max = outbox.window.flow_ack_bytes().min(CHUNK_BYTES);
-            let Some((body, bytes)) = outbox.backlog.pop(&self.store, bytes_max) else { return };
+            let Some((body, bytes)) = outbox.backlog.pop(&self.store, bytes_max) else { continue };
             outbox.window.record_sent(bytes);
             // The batch may include writes that were applied after it was queued.
             if let Body::Delta { entries, .. } = &body {

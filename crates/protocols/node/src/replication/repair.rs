@@ -53,8 +53,9 @@ impl Replication {
         }
 
         if self.replica.is_periodic {
-            self.replica.local.has_seen_versions |=
-                theirs.is_last() && theirs.versions.iter().next().is_some();
+            let local = &mut self.replica.local;
+            local.has_seen_versions =
+                local.has_seen_versions || theirs.is_last() && theirs.versions.iter().next().is_some();
         } else {
             for dots in newer_here.chunks(MAX_DIGEST_ENTRIES as usize) {
                 cx.send(from, Channel::Stream, MessageCategory::Digest, Body::IHave(dots.to_vec()));

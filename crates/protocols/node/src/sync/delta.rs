@@ -4,7 +4,7 @@
 use rumormill_protocol::{ClusterShape, MessageCategory, NodeId};
 
 use super::{
-    StrategyDefinition, TrafficEstimate,
+    CostEstimate, StrategyDefinition,
     digest::{AllVersions, VERSION_BYTES},
     periodic::{self, SyncPayload},
 };
@@ -52,12 +52,12 @@ impl SyncPayload for ChangedVersions {
     }
 }
 
-fn cost(config: &Config, cluster: &ClusterShape) -> TrafficEstimate {
+fn cost(config: &Config, cluster: &ClusterShape) -> CostEstimate {
     let exchanges_per_second =
         config.exchanges_per_round(cluster.nodes) as f64 / config.sync_interval.as_secs_f64();
-    TrafficEstimate {
-        packets_per_write: TrafficEstimate::PACKETS_PER_FLOODED_WRITE,
-        write_packets_per_second_max: TrafficEstimate::PACKETS_PER_FLOODED_WRITE * exchanges_per_second,
-        state_bytes_per_second: 0.0,
+    CostEstimate {
+        packets_per_write: CostEstimate::PACKETS_PER_FLOODED_WRITE,
+        write_packets_per_second_max: CostEstimate::PACKETS_PER_FLOODED_WRITE * exchanges_per_second,
+        ..CostEstimate::default()
     }
 }

@@ -8,7 +8,7 @@ use rumormill_protocol::{Channel, MessageCategory, NodeId};
 
 use super::{
     StrategyDefinition, delta,
-    periodic::{self, SyncPayload},
+    periodic::{self, Exchange, SyncPayload},
 };
 use crate::{
     config::Config,
@@ -29,7 +29,7 @@ pub(super) const DEFINITION: StrategyDefinition = StrategyDefinition {
 struct NewValues;
 
 impl SyncPayload for NewValues {
-    const IS_PUSH_PULL: bool = false;
+    const EXCHANGE: Exchange = Exchange::Push;
 
     fn send(&mut self, replica: &mut Replica, cx: &mut Context, peer: NodeId) {
         if !replica.has_cursor(cx, peer) {

@@ -11,7 +11,7 @@ use rumormill_protocol::{Channel, ClusterShape, Dot, MessageCategory, NodeId, Ti
 
 use self::{tree::Tree, waves::settle_time};
 use super::{
-    StrategyDefinition, SyncSetting, TrafficEstimate, first_write_warm_up,
+    CostEstimate, StrategyDefinition, SyncSetting, first_write_warm_up,
     recent::{RumorWindow, rounds_ago},
 };
 use crate::{
@@ -260,10 +260,10 @@ fn tree_crossing_time(cx: &Context) -> Duration {
     cx.round_trip * cx.members.count().max(1).ilog2()
 }
 
-fn cost(config: &Config, _: &ClusterShape) -> TrafficEstimate {
-    TrafficEstimate {
+fn cost(config: &Config, _: &ClusterShape) -> CostEstimate {
+    CostEstimate {
         packets_per_write: PACKETS_PER_WRITE,
         write_packets_per_second_max: PACKETS_PER_BATCH_INTERVAL / config.batch_interval.as_secs_f64(),
-        state_bytes_per_second: 0.0,
+        ..CostEstimate::default()
     }
 }

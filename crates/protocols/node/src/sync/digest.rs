@@ -4,7 +4,7 @@
 use rumormill_protocol::{ClusterShape, MessageCategory, NodeId};
 
 use super::{
-    StrategyDefinition, TrafficEstimate,
+    CostEstimate, StrategyDefinition,
     periodic::{self, SyncPayload},
 };
 use crate::{
@@ -30,7 +30,7 @@ pub(super) const DEFINITION: StrategyDefinition = StrategyDefinition {
 /// The approximate size of a version in a digest.
 pub(super) const VERSION_BYTES: usize = 2;
 /// The packets of one exchange cost as much CPU time as this many bytes of full state.
-const EXCHANGE_BYTES: usize = 5_000;
+pub(super) const EXCHANGE_BYTES: usize = 5_000;
 
 #[derive(Debug, Default)]
 pub(super) struct AllVersions;
@@ -45,13 +45,13 @@ impl SyncPayload for AllVersions {
     }
 }
 
-fn cost(config: &Config, cluster: &ClusterShape) -> TrafficEstimate {
+fn cost(config: &Config, cluster: &ClusterShape) -> CostEstimate {
     let nodes = cluster.nodes;
     let exchanges = config.exchanges_per_round(nodes);
 
     let round_bytes = (nodes * exchanges) as f64 * (EXCHANGE_BYTES + 2 * nodes * VERSION_BYTES) as f64;
-    TrafficEstimate {
+    CostEstimate {
         state_bytes_per_second: round_bytes / config.sync_interval.as_secs_f64(),
-        ..TrafficEstimate::default()
+        ..CostEstimate::default()
     }
 }

@@ -3,14 +3,13 @@
 use rumormill_protocol::{ClusterShape, NodeId};
 
 use super::{
-    StrategyDefinition, TrafficEstimate,
+    CostEstimate, StrategyDefinition,
     periodic::{self, SyncPayload},
 };
 use crate::{
     config::{Config, Peers},
     node::Context,
     replication::{Reconciliation, Replica},
-    util::mix2,
 };
 
 pub(super) const DEFINITION: StrategyDefinition = StrategyDefinition {
@@ -33,25 +32,21 @@ pub(super) struct FullState;
 
 impl SyncPayload for FullState {
     fn send(&mut self, replica: &mut Replica, cx: &mut Context, peer: NodeId) {
-        let estimate_seed = mix2(cx.now.nanos(), u64::from(peer.0));
-        let state = replica.store().state();
-        let pages = if cx.config.bundles_pages {
-            state.bundles(estimate_seed, replica.burst_bytes(peer))
-        } else {
-            state.pages(estimate_seed)
-        };
-        replica.queue_pages(cx, peer, pages);
+        replica.queue_state(cx, peer);
     }
 }
 
-fn cost(config: &Config, cluster: &ClusterShape) -> TrafficEstimate {
-    let nodes = cluster.nodes;
-    let transfers = 2 * config.exchanges_per_round(nodes);
-    let node_bytes = cluster.state_bytes_per_node + cluster.keys_per_node * ENTRY_OVERHEAD_BYTES;
-
-    let round_bytes = transfers as f64 * (nodes as f64).powi(2) * node_bytes;
-    TrafficEstimate {
-        state_bytes_per_second: round_bytes / config.sync_interval.as_secs_f64(),
-        ..TrafficEstimate::default()
+fn cost(config: &Config, cluster: &ClusterShape) -> CostEstimate {
+    let exchanges_per_second =
+        config.exchanges_per_round(cluster.nodes) as f64 / config.sync_interval.as_secs_f64();
+    CostEstimate {
+        state_bytes_per_second: exchanges_per_second * round_bytes(cluster),
+        ..CostEstimate::default()
     }
+}
+
+/// The cluster's traffic when every node exchanges its state with one peer.
+pub(super) fn round_bytes(cluster: &ClusterShape) -> f64 {
+    let node_bytes = cluster.state_bytes_per_node + cluster.keys_per_node * ENTRY_OVERHEAD_BYTES;
+    2.0 * (cluster.nodes as f64).powi(2) * node_bytes
 }

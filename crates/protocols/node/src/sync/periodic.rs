@@ -2,7 +2,6 @@
 
 use std::{fmt::Debug, time::Duration};
 
-use rand::seq::IndexedRandom;
 use rumormill_protocol::{Channel, Counter, MessageCategory, NodeId, Time};
 
 use super::SyncSetting;
@@ -10,7 +9,7 @@ use crate::{
     config::Config,
     node::{Context, Subsystem},
     replication::{HelloOutcome, LinkChange, Replica, Strategy, SyncTimer},
-    wire::Body,
+    wire::{Body, Reconcile},
 };
 
 /// The settings that this schedule reads.
@@ -19,16 +18,37 @@ pub(super) const SETTINGS: &[SyncSetting] = &[SyncSetting::SyncInterval, SyncSet
 /// How often per interval a delayed exchange checks whether it can begin.
 const TRIES_PER_INTERVAL: u32 = 8;
 
+/// The shape of an exchange.
+#[derive(PartialEq, Eq)]
+pub(super) enum Exchange {
+    /// Only the initiator sends a payload.
+    Push,
+    /// The peer replies with a payload of its own.
+    PushPull,
+    /// One payload starts a dialog that finds what both ends lack.
+    Comparison,
+}
+
 /// What a node sends in an exchange. Each node has its own instance, which may keep state.
 pub(super) trait SyncPayload: Debug + Default + Send + 'static {
-    /// Whether the peer replies with a payload of its own.
-    const IS_PUSH_PULL: bool = true;
+    const EXCHANGE: Exchange = Exchange::PushPull;
 
     /// Sends this node's half of an exchange, whichever end began it. The peer is connected and its window
     /// has room.
     ///
     /// This runs about twice per round and unit of fanout, so use `cx.now` to tell rounds apart.
     fn send(&mut self, replica: &mut Replica, cx: &mut Context, peer: NodeId);
+
+    /// Whether an unfinished comparison prevents another with this peer.
+    fn is_busy_with(&self, _now: Time, _peer: NodeId) -> bool {
+        false
+    }
+
+    /// Continues a comparison with a connected peer.
+    fn receive(&mut self, _replica: &mut Replica, _cx: &mut Context, _peer: NodeId, _step: &Reconcile) {}
+
+    /// The connection to a peer was replaced or closed, so any comparison with it is lost.
+    fn forget(&mut self, _peer: NodeId) {}
 }
 
 /// Creates a strategy that sends `O` on this schedule.
@@ -90,7 +110,8 @@ impl<O: SyncPayload> Strategy for Periodic<O> {
         }
 
         for index in ready {
-            self.slots[index].peer = self.random_free_peer(cx);
+            let taken: Vec<NodeId> = self.slots.iter().filter_map(|slot| slot.peer).collect();
+            self.slots[index].peer = cx.random_sync_peer(&taken);
             if let Some(peer) = self.slots[index].peer {
                 self.begin_exchange(replica, cx, peer);
             }
@@ -99,12 +120,15 @@ impl<O: SyncPayload> Strategy for Periodic<O> {
     }
 
     fn handle_message(&mut self, replica: &mut Replica, cx: &mut Context, from: NodeId, body: &Body) {
-        if matches!(body, Body::SyncRequest) {
-            self.send_offer(replica, cx, from);
+        match body {
+            Body::SyncRequest => self.send_offer(replica, cx, from),
+            Body::Reconcile(step) if cx.links.is_up(from) => self.offer.receive(replica, cx, from, step),
+            _ => {}
         }
     }
 
     fn link_changed(&mut self, replica: &mut Replica, cx: &mut Context, peer: NodeId, change: LinkChange) {
+        self.offer.forget(peer);
         if change == LinkChange::Up {
             replica.measure_rtt(cx, peer);
         }
@@ -129,7 +153,7 @@ impl<O: SyncPayload> Strategy for Periodic<O> {
     }
 
     fn counter(&self, counter: Counter) -> u64 {
-        let offers_per_exchange = if O::IS_PUSH_PULL { 2 } else { 1 };
+        let offers_per_exchange = if O::EXCHANGE == Exchange::PushPull { 2 } else { 1 };
         match counter {
             Counter::SyncsSent => self.offers_sent,
             Counter::SyncsSkipped => {
@@ -141,30 +165,20 @@ impl<O: SyncPayload> Strategy for Periodic<O> {
 }
 
 impl<O: SyncPayload> Periodic<O> {
-    /// Draws a connected neighbor, or any member if peers are uniform, that no slot is using.
-    fn random_free_peer(&self, cx: &mut Context) -> Option<NodeId> {
-        let taken: Vec<NodeId> = self.slots.iter().filter_map(|slot| slot.peer).collect();
-        if cx.config.has_persistent_neighbors() {
-            let mut neighbors = cx.connected_neighbors();
-            neighbors.retain(|peer| !taken.contains(peer));
-            neighbors.choose(&mut cx.random[Subsystem::Replication]).copied()
-        } else {
-            cx.random_members(Subsystem::Replication, taken.len() + 1)
-                .into_iter()
-                .find(|peer| !taken.contains(peer))
-        }
-    }
-
     fn begin_exchange(&mut self, replica: &mut Replica, cx: &mut Context, peer: NodeId) {
-        self.send_offer(replica, cx, peer);
-        if O::IS_PUSH_PULL {
+        // Either end can start a comparison. Asking the peer to do so opens the connection.
+        let peer_starts = O::EXCHANGE == Exchange::Comparison && !cx.links.is_up(peer);
+        if !peer_starts {
+            self.send_offer(replica, cx, peer);
+        }
+        if peer_starts || O::EXCHANGE == Exchange::PushPull {
             cx.send(peer, Channel::Stream, MessageCategory::Digest, Body::SyncRequest);
         }
     }
 
     /// Sends the offer now or after the next Hello, unless earlier ones are still queued.
     fn send_offer(&mut self, replica: &mut Replica, cx: &mut Context, peer: NodeId) {
-        if replica.is_sending_to(peer) || replica.is_congested(cx) {
+        if replica.is_sending_to(peer) || replica.is_congested(cx) || self.offer.is_busy_with(cx.now, peer) {
             self.offers_skipped += u64::from(replica.waits_for_reachable_peer(cx, Some(peer)));
             return;
         }

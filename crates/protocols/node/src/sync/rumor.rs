@@ -5,7 +5,7 @@
 use rumormill_protocol::{ClusterShape, NodeId, Time};
 
 use super::{
-    StrategyDefinition, SyncSetting, TrafficEstimate, first_write_warm_up,
+    CostEstimate, StrategyDefinition, SyncSetting, first_write_warm_up,
     recent::{RumorWindow, rounds_ago},
 };
 use crate::{
@@ -94,10 +94,10 @@ fn recent_since(cx: &Context) -> Time {
     rounds_ago(cx, rounds_per_write(cx))
 }
 
-fn cost(config: &Config, _: &ClusterShape) -> TrafficEstimate {
-    TrafficEstimate {
-        packets_per_write: TrafficEstimate::PACKETS_PER_FLOODED_WRITE,
+fn cost(config: &Config, _: &ClusterShape) -> CostEstimate {
+    CostEstimate {
+        packets_per_write: CostEstimate::PACKETS_PER_FLOODED_WRITE,
         write_packets_per_second_max: config.neighbors as f64 / config.gossip_interval.as_secs_f64(),
-        state_bytes_per_second: 0.0,
+        ..CostEstimate::default()
     }
 }

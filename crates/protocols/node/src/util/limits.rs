@@ -14,3 +14,6 @@ pub(crate) const MEMBERS_PER_MESSAGE: usize = 8192;
 
 /// Width of the sequence number in a write's counter. The bits above it hold the writer's generation.
 pub(crate) const COUNTER_BITS: u32 = 32;
+
+/// Maximum coded symbols per exchange, which can decode about 12,000 differences. A power of two.
+pub(crate) const MAX_SYMBOLS: usize = 16_384;

@@ -1,4 +1,4 @@
-//! Version 1 of the wire format, specified in docs/design/wire.md.
+//! Version 2 of the wire format, specified in docs/design/wire.md.
 //!
 //! A message is a header byte `vvkkkkkc` (version, kind, compressed) followed by the body. A compressed body
 //! is its uncompressed length as a varint, followed by one zstd frame.
@@ -9,6 +9,7 @@ mod entropy;
 mod estimate_tests;
 mod quorum;
 mod read;
+mod reconcile;
 mod sizes;
 #[cfg(test)]
 mod spec_tests;
@@ -27,7 +28,7 @@ use crate::{
     wire::{Body, IdEncoding, Message},
 };
 
-const VERSION: u8 = 1;
+const VERSION: u8 = 2;
 const VERSION_SHIFT: u32 = 6;
 
 /// Shorter messages are not compressed, because a zstd frame itself takes about 10 bytes.
@@ -148,6 +149,8 @@ mod kind {
     pub(super) const INVENTORY: u8 = 26;
     pub(super) const SYNC_REQUEST: u8 = 27;
     pub(super) const CHANGED_VERSIONS: u8 = 28;
+    pub(super) const RECONCILE: u8 = 29;
+    pub(super) const FULL_STATE_REQUEST: u8 = 30;
 }
 
 const fn kind_of(body: &Body) -> u8 {
@@ -180,6 +183,8 @@ const fn kind_of(body: &Body) -> u8 {
         Body::Inventory { .. } => kind::INVENTORY,
         Body::SyncRequest => kind::SYNC_REQUEST,
         Body::ChangedVersions(_) => kind::CHANGED_VERSIONS,
+        Body::Reconcile(_) => kind::RECONCILE,
+        Body::FullStateRequest { .. } => kind::FULL_STATE_REQUEST,
     }
 }
 

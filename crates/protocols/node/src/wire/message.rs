@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 
 use rumormill_protocol::{Dot, Entry, NodeId};
 
-use super::id_encoding::IdEncoding;
+use super::{id_encoding::IdEncoding, reconcile::Reconcile};
 use crate::{
     config::Compression,
     membership::MemberState,
@@ -93,7 +93,7 @@ pub enum Body {
     Versions(Digest),
     /// Announces the versions that changed since these two nodes last synced, sorted by writer.
     ChangedVersions(Vec<Dot>),
-    /// Requests the receiver's half of a push-pull exchange: its full state, versions or changed versions.
+    /// Requests the receiver's half of an exchange: its full state, versions, changed versions or hashes.
     SyncRequest,
     /// Writes that the receiver is known to be missing.
     Delta {
@@ -147,6 +147,13 @@ pub enum Body {
     Wave(Wave),
     /// One page of the sender's full state.
     FullState(StatePage),
+    /// Requests the receiver's full state, whatever its sync strategy.
+    FullStateRequest {
+        /// Whether this replies to a request. If not, the receiver also sends one.
+        is_reply: bool,
+    },
+    /// A step of hash-based set reconciliation.
+    Reconcile(Reconcile),
     /// A leader election message.
     Election(ElectionMessage),
     /// A consensus message.

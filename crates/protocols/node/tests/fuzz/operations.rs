@@ -49,6 +49,7 @@ impl Rig {
         let config = Config {
             compression: Compression::None,
             patches: settings >> 5 & 1 == 1,
+            full_sync_interval: (settings >> 6 & 1 == 1).then_some(Duration::from_secs(3)),
             rotate_every: Duration::from_secs(20),
             ..strategy
         };

@@ -24,7 +24,7 @@ fn peak_bytes(bytes: &[u8]) -> u64 {
 
 /// Builds a decompression bomb: a few hundred bytes that expand to a megabyte.
 fn bomb(kind: u8, body: &[u8]) -> Vec<u8> {
-    let mut bytes = vec![1 << 6 | kind << 1 | 1];
+    let mut bytes = vec![2 << 6 | kind << 1 | 1];
     put_varint(&mut bytes, body.len() as u64);
     bytes.extend(zstd::bulk::compress(body, 1).expect("zstd compresses"));
     bytes
@@ -66,7 +66,7 @@ proptest! {
         kind in 0u8..32,
         parts in proptest::collection::vec((proptest::collection::vec(0u8..20, 1..6), 1usize..300), 1..5),
     ) {
-        let mut bytes = vec![1 << 6 | kind << 1];
+        let mut bytes = vec![2 << 6 | kind << 1];
         bytes.extend(parts.into_iter().flat_map(|(part, times)| part.repeat(times)));
         prop_assert!(peak_bytes(&bytes) <= BYTES_PER_BYTE * bytes.len() as u64 + FIXED_OVERHEAD_BYTES);
     }

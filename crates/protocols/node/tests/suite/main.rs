@@ -9,6 +9,7 @@ mod detection_theory;
 mod detector;
 mod election;
 mod faults;
+mod hashes;
 mod lifeguard;
 mod past_generations;
 mod reconciliation;

@@ -7,7 +7,10 @@ use std::{
 
 use rumormill_protocol::{NodeId, WarmBoot, is_multi_writer};
 
-use super::{state_page::WarmBootPage, version_list::WarmBootVersions, writer_log::writes_bytes_max};
+use super::{
+    key_index::WarmBootItems, state_page::WarmBootPage, version_list::WarmBootVersions,
+    writer_log::writes_bytes_max,
+};
 use crate::{
     membership::{MemberState, state_hash},
     util::{mix2, writes_hash},
@@ -31,6 +34,7 @@ pub(crate) struct WarmBootState {
     log_bytes_max: OnceLock<Vec<usize>>,
     /// The versions of all writers.
     digest: OnceLock<WarmBootVersions>,
+    items: OnceLock<Arc<WarmBootItems>>,
 }
 
 impl WarmBootState {
@@ -47,6 +51,7 @@ impl WarmBootState {
             pages: OnceLock::new(),
             log_bytes_max: OnceLock::new(),
             digest: OnceLock::new(),
+            items: OnceLock::new(),
         }
     }
 
@@ -71,6 +76,10 @@ impl WarmBootState {
     /// The highest writer ID plus one.
     pub(crate) fn writer_id_limit(&self) -> usize {
         self.warm.entries.last().map_or(0, |entry| entry.dot.writer.index() + 1)
+    }
+
+    pub(super) fn items(&self) -> Arc<WarmBootItems> {
+        Arc::clone(self.items.get_or_init(|| Arc::new(WarmBootItems::new(&self.warm.entries))))
     }
 
     pub(crate) fn digest(&self) -> &WarmBootVersions {

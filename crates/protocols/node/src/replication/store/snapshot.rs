@@ -69,13 +69,6 @@ impl Snapshot {
     }
 
     /// Returns the version vector, sorted by writer.
-    pub(crate) fn versions(&self) -> impl Iterator<Item = (NodeId, u64)> + '_ {
-        let boot = self.boot.as_ref().map_or(&[][..], |boot| boot.digest().versions());
-        overlay(boot.iter().copied(), self.changed.iter().map(|(writer, log)| (*writer, log.version())))
-            .filter(|(_, version)| *version > 0)
-    }
-
-    /// Collects [`versions`](Self::versions), copying the unchanged ones in bulk.
     pub(crate) fn version_vector(&self) -> Vec<(NodeId, u64)> {
         let mut boot = self.boot.as_ref().map_or(&[][..], |boot| boot.digest().versions());
         let mut versions = Vec::with_capacity(boot.len().max(self.changed.len()));

@@ -46,7 +46,7 @@ impl VersionList {
     /// Iterates over `(writer, version)` pairs.
     pub fn iter(&self) -> Box<dyn Iterator<Item = (NodeId, u64)> + '_> {
         match &self.0 {
-            Source::Shared(state) => Box::new(state.versions()),
+            Source::Shared(state) => Box::new(state.version_vector().into_iter()),
             Source::Listed(versions) => Box::new(versions.iter().copied()),
         }
     }

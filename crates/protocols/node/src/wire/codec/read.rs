@@ -6,7 +6,7 @@ use rumormill_protocol::{
     DecodeError, Dot, Entry, MAX_KEY_BYTES, MAX_VALUE_BYTES, NodeId, Reader, Status, WriteMetadata,
 };
 
-use super::{kind, quorum};
+use super::{kind, quorum, reconcile};
 use crate::{
     membership::MemberState,
     replication::store::MAX_CONTEXT,
@@ -88,6 +88,8 @@ pub(super) fn body(kind: u8, mut reader: Reader<'_>) -> Result<Body, DecodeError
         kind::CHANGED_VERSIONS => Body::ChangedVersions(
             versions(&mut reader, 0)?.into_iter().map(|(writer, counter)| Dot { writer, counter }).collect(),
         ),
+        kind::RECONCILE => Body::Reconcile(reconcile::step(&mut reader)?),
+        kind::FULL_STATE_REQUEST => Body::FullStateRequest { is_reply: reader.varint()? & 1 == 1 },
         kind::ELECTION => Body::Election(quorum::election(&mut reader)?),
         kind::PROPOSAL => Body::Proposal(quorum::proposal(&mut reader)?),
         kind::FULL_STATE => Body::FullState(entries(&mut reader)?.into()),

@@ -55,23 +55,26 @@ pub(super) fn sizes(message: &Message) -> MessageSizes {
         return page_sizes(page, message);
     }
 
-    let payload = 1 + body_bytes(message);
+    let payload = 1 + message.body.bytes(message.id_encoding);
     let is_compressed = message.compression.is_on() && payload > COMPRESS_FROM_BYTES;
     let compressed = if is_compressed { compressed_bytes(message, payload) } else { payload };
     MessageSizes { payload, compressed }
 }
 
-fn body_bytes(message: &Message) -> usize {
-    if let Body::FullState(part) = &message.body {
-        return part.bytes(message.id_encoding);
+impl Body {
+    /// The encoded size, without the header and compression.
+    pub(crate) fn bytes(&self, id_encoding: IdEncoding) -> usize {
+        if let Body::FullState(part) = self {
+            return part.bytes(id_encoding);
+        }
+        if let Body::Digest(Digest { first, end, versions }) | Body::Versions(Digest { first, end, versions }) =
+            self
+            && let Some(bytes) = versions.bytes(id_encoding)
+        {
+            return varint_len(u64::from(*first)) + varint_len(u64::from(*end)) + bytes;
+        }
+        length(|out| Writer { out, id_encoding }.put_body(self))
     }
-    if let Body::Digest(Digest { first, end, versions }) | Body::Versions(Digest { first, end, versions }) =
-        &message.body
-        && let Some(bytes) = versions.bytes(message.id_encoding)
-    {
-        return varint_len(u64::from(*first)) + varint_len(u64::from(*end)) + bytes;
-    }
-    length(|out| Writer { out, id_encoding: message.id_encoding }.put_body(&message.body))
 }
 
 fn compressed_bytes(message: &Message, payload: usize) -> usize {

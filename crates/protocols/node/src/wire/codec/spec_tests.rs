@@ -13,8 +13,9 @@ use crate::{
     node::Context,
     patch,
     quorum::{Ballot, Candidacy, ElectionBody, ElectionMessage, Promises, Proposal, ProposalBody, Votes},
-    replication::store::{NodeStore, WarmBootState},
-    wire::{Body, Digest, Hello, IdEncoding, Message, StateChecksum, Update, Wave},
+    replication::store::{ItemPrefix, KeyIndex, NodeStore, WarmBootState},
+    riblt,
+    wire::{Body, Branch, Digest, Hello, IdEncoding, Message, Reconcile, StateChecksum, Update, Wave},
 };
 
 const SPEC: &str = include_str!("../../../../../../docs/design/wire.md");
@@ -47,7 +48,7 @@ fn spec_documents_every_message_kind() {
     }
 
     for number in 0..32 {
-        let rejected = Message::decode(&[1 << 6 | number << 1]) == Err(DecodeError::Tag(number));
+        let rejected = Message::decode(&[2 << 6 | number << 1]) == Err(DecodeError::Tag(number));
         assert_eq!(rejected, !in_spec().contains_key(&number), "kind {number}");
     }
 }
@@ -77,6 +78,7 @@ fn spec_examples_match_the_encoder() {
     let alive = MemberState::alive(1);
     let versions = vec![(NodeId(2), 8), (NodeId(40), 1)];
     let dot = |counter| Dot { writer: NodeId(1), counter };
+    let prefix = ItemPrefix::ROOT.child(0xa).expect("a short prefix");
 
     let bodies = [
         Body::Ping { seq: 7, is_retry: true, checksum, updates: Vec::new() },
@@ -154,6 +156,17 @@ fn spec_examples_match_the_encoder() {
         Body::FlowAck { arrived_at_us: 300 },
         Body::EndedGenerationsHash { hash: 300 },
         Body::Inventory { is_reply: false, dots: vec![entry(9).dot, entry(10).dot] },
+        Body::Reconcile(Reconcile::Root(300)),
+        Body::Reconcile(Reconcile::Branches(vec![Branch {
+            prefix,
+            is_leaf: true,
+            hashes: vec![0xa << 60 | 1],
+        }])),
+        Body::Reconcile(Reconcile::Unknown(vec![300])),
+        Body::Reconcile(Reconcile::Symbols { first: 0, more: false, symbols: riblt::encode([300], 1) }),
+        Body::Reconcile(Reconcile::MoreSymbols),
+        Body::Reconcile(Reconcile::Done),
+        Body::FullStateRequest { is_reply: false },
     ];
 
     let mut written: BTreeMap<u8, Vec<Vec<u8>>> = BTreeMap::new();
@@ -213,6 +226,14 @@ fn spec_vectors_match_the_identities_and_hashes() {
     assert_eq!(vector("initial members hash"), cx.members.initial_members_hash().to_le_bytes());
     assert_eq!(vector("membership checksum of ping 7"), cx.checksum(7).members.to_le_bytes());
     assert_eq!(vector("state checksum of ping 7"), cx.checksum(7).state.to_le_bytes());
+
+    let mut index = KeyIndex::default();
+    store.update_index(&mut index);
+    let (item, _) = index.items(ItemPrefix::ROOT).next().expect("one item");
+    assert_eq!(vector("item"), item.to_le_bytes());
+    assert_eq!(vector("root hash"), index.root_hash().to_le_bytes());
+    let with_item = (0..=255).zip(index.symbols(256)).filter(|(_, symbol)| symbol.sum == item);
+    assert_eq!(vector("symbols below 256 with the item"), with_item.map(|(at, _)| at).collect::<Vec<u8>>());
 
     let marker = store.compact(NodeId(1), 0).expect("a compaction marker");
     assert_eq!(vector(r#"key hash of "color""#), marker.value.to_vec());

@@ -12,7 +12,6 @@ pub(super) struct Writer<'a, S> {
 }
 
 impl<S: Sink> Writer<'_, S> {
-    #[inline]
     pub(super) fn put_body(&mut self, body: &Body) {
         match body {
             Body::Ping { seq, is_retry, checksum, updates } => {
@@ -91,6 +90,8 @@ impl<S: Sink> Writer<'_, S> {
                     self.put_run(run);
                 }
             }
+            Body::FullStateRequest { is_reply } => self.put_number(u64::from(*is_reply)),
+            Body::Reconcile(step) => self.put_reconcile(step),
             Body::Election(election) => self.put_election(election),
             Body::Proposal(proposal) => self.put_proposal(proposal),
         }
