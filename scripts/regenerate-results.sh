@@ -21,6 +21,8 @@ rates 2 the sync strategies by write rate and state size
 regions 1 the sync strategies across six AWS regions
 compression 1 full state and digests with and without zstd
 optimizations 1 what zstd, digests, deltas, the dictionary and patches each save
+strategies 8 version vectors, hash trees and IBLTs by cluster size, by write rate and after an outage
+node-cost 3 bandwidth, CPU and memory of 20 standalone nodes (needs network namespaces)
 intervals 1 the periodic strategies by sync interval
 detection 2 detection latency and false positives vs. loss, 1,000 nodes
 epidemics 1 rounds of push and push-pull with three kinds of calls
@@ -133,6 +135,25 @@ optimizations() {
     directory=$home/changes save summary.json scenario.toml
     run "${common[@]}" "${changes[@]}" --sync delta --writers 1 --rate 100 --set workload.delete_fraction=0,0.2
     directory=$home/deletes save summary.json scenario.toml
+}
+
+strategies() {
+    local home=$directory nodes=10,100,1k,10k
+    local common=(compare --on sim --sync digest,delta,merkle,iblt --runs 1 --set phases.crash_rounds=0)
+    [[ -z $quick ]] || nodes=10,20
+
+    run "${common[@]}" --nodes "$nodes"
+    directory=$home/sizes save summary.json scenario.toml
+    run "${common[@]}" --rate 0.1,1,10,100,1k ${quick:+--nodes 10}
+    directory=$home/rates save summary.json scenario.toml
+    run "${common[@]}" --preset outage --set network.latency=50ms ${quick:+--nodes 10}
+    directory=$home/outage save summary.json scenario.toml
+}
+
+node_cost() {
+    [[ -z $quick ]] || return 0
+    run compare --program rumormill-node --sync full,delta --nodes 20
+    save summary.json scenario.toml
 }
 
 intervals() {

@@ -353,7 +353,23 @@ def criterion():
     return machine + "\n" + table(["Benchmark", "Mean time", "Throughput"], rows)
 
 
+def strategies():
+    round_trips = {"digest": "2", "delta": "2", "merkle": "2½ + ½ per level", "iblt": "2½ + 1 per retry"}
+    rows = [
+        [
+            f"`{row['variant']}`",
+            round_trips[row["variant"]],
+            duration(row["metrics"]["delivery"]),
+            size(row["metrics"]["catch-up-bytes"]),
+            duration(row["metrics"]["catch-up"]),
+        ]
+        for row in summary_rows("strategies/outage")
+    ]
+    return table(["Strategy", "Round trips", "Median delivery", "Catch-up bytes", "Catch-up time"], rows)
+
+
 TABLES = {
+    "strategies": strategies,
     function.__name__.replace("_", "-"): function
     for function in (
         backends, backends_10000, cassandra, criterion, detection, epidemics, hosts, intervals,

@@ -28,6 +28,11 @@ PAGES = [
     *ROOT.glob("docs/**/*.md"),
     *ROOT.glob("bench-results/*/README.md"),
 ]
+PLOTS = {
+    "sizes": "Bandwidth vs. cluster size",
+    "strategies/sizes": "Bandwidth vs. cluster size",
+    "strategies/rates": "Bandwidth vs. write rate",
+}
 MARKERS = re.compile(r"(<!-- generated: (.+?) -->\n?).*?(<!-- end -->)", re.S)
 
 
@@ -47,10 +52,10 @@ def output(result, *numbers):
     return "```text\n" + "\n\n".join(chosen) + "\n```"
 
 
-def plot():
+def plot(result, title):
     with tempfile.TemporaryDirectory() as home:
         file = pathlib.Path(home, "plot.svg")
-        report("sizes", "--plot", file, "--metric", "bandwidth", "--title", "Bandwidth vs. cluster size")
+        report(result, "--plot", file, "--metric", "bandwidth", "--title", title)
         return file.read_text()
 
 
@@ -79,7 +84,8 @@ def main():
     options = parser.parse_args()
 
     files = {page: regenerate(page) for page in PAGES}
-    files[ROOT / "docs/images/sizes.svg"] = plot()
+    for result, title in PLOTS.items():
+        files[ROOT / f"docs/images/{result.replace('/', '-')}.svg"] = plot(result, title)
     files[ROOT / "docs/images/optimizations.svg"] = optimizations.chart()
     changed = [path for path, text in files.items() if not path.exists() or path.read_text() != text]
 

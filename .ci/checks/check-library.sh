@@ -18,7 +18,8 @@ main() {
     repeatable Python "python3 examples/library/heartbeat.py"
     if command -v node >/dev/null; then
         repeatable JavaScript "node examples/library/heartbeat.js"
-        gossipsub
+        npm_example gossipsub-js gossipsub.js
+        npm_example yjs yjs.js
     else
         skip JavaScript "node is not installed"
     fi
@@ -63,12 +64,12 @@ crash() {
         --threshold 'undetected <= 0' --threshold 'false-positives <= 0' >/dev/null
 }
 
-# js-libp2p's gossipsub has no failure detector, so it only goes through `check --library`.
-gossipsub() {
-    if ! timeout 120 npm ci --silent --prefix examples/library/gossipsub-js >&2; then
-        skip gossipsub "npm cannot install js-libp2p"
+# npm_example DIRECTORY FILE: these have no failure detector, so they only go through `check --library`.
+npm_example() {
+    if ! timeout 120 npm ci --silent --prefix "examples/library/$1" >&2; then
+        skip "$1" "npm cannot install it"
     else
-        timeout 120 "$rumormill" check --library "node examples/library/gossipsub-js/gossipsub.js"
+        timeout 120 "$rumormill" check --library "node examples/library/$1/$2"
     fi
 }
 

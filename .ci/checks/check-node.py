@@ -15,7 +15,6 @@ import contextlib
 import importlib.util
 import itertools
 import os
-import pathlib
 import random
 import re
 import shlex
@@ -28,7 +27,6 @@ import sys
 import tempfile
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "scripts"))
 from node_process import PROGRAM, ROOT, Cluster, Failure, require
 
 # Each run has its own loopback address, so concurrent runs can't take the port of a node that is down.

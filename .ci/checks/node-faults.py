@@ -11,7 +11,6 @@ import contextlib
 import glob
 import itertools
 import os
-import pathlib
 import random
 import resource
 import shutil
@@ -21,7 +20,6 @@ import subprocess
 import sys
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "scripts"))
 from node_process import Cluster, Failure, Node, require
 
 EXPIRE_SECONDS = 15

@@ -30,14 +30,18 @@ const { stdout } = process;
 let now = 0; // in nanoseconds
 let running = null; // the node whose code runs
 let said = [];
+let connections = 0;
 let timers = []; // the next one is the last
 
 class Node {
   /** The node starts. All nodes start together, or this node joins through these members (this.joins). */
   start(members) {}
 
-  /** Bytes of another node have arrived. */
+  /** A datagram, request or nonempty answer has arrived. */
   receive(sender, data) {}
+
+  /** A request to this node has failed. */
+  failed(to) {}
 
   /** The user writes a value at this node. Spread it with this.writeId, and call hasWrite where it arrives. */
   write(key, value) {}
@@ -50,6 +54,17 @@ class Node {
   /** Sends bytes over UDP. Results split the traffic by category: probe, ack, updates, delta, heartbeat, other and more. */
   send(to, data, cause = "other") {
     this.say("packet", to, cause, Buffer.from(data).toString("base64"));
+  }
+
+  /** Sends bytes of any length over a new TCP connection. */
+  request(to, data, cause = "other") {
+    this.say("request", to, ++connections, cause, Buffer.from(data).toString("base64"));
+  }
+
+  /** Responds to the request that `receive` is handling, over the same connection. */
+  answer(data, cause = "other") {
+    if (this.pendingAnswer?.length !== 0) throw new Error("there is no request to answer");
+    this.pendingAnswer = [cause, Buffer.from(data).toString("base64")];
   }
 
   /** This node considers a member alive. Say it for each change, and for each new generation. */
@@ -85,11 +100,11 @@ class Node {
 }
 
 /**
- * Runs nodes of this class until rumormill ends. The first lines tell what the library lacks, such as "lacks suspected" if your nodes never call
- * suspected. Add "reusable" if the library is slow to load, and keeps nothing outside its nodes. docs/guide/library.md explains all these lines.
+ * Runs nodes of this class until rumormill ends. Declarations describe the library, such as "keeps state", "settings mode interval" or
+ * "lacks suspected". docs/guide/library.md lists them all.
  */
-async function run(Class, ...firstLines) {
-  firstLines.forEach((line) => stdout.write(`${line}\n`));
+async function run(Class, ...declarations) {
+  declarations.forEach((line) => stdout.write(`${line}\n`));
   for await (const line of inputs()) {
     const [word, first, ...rest] = line.split(" ");
     const node = nodes.get(Number(first));
@@ -117,6 +132,12 @@ async function run(Class, ...firstLines) {
       await act(node, () => node.leave());
     } else if (word === "packet" && node) {
       await act(node, () => node.receive(Number(rest[0]), Buffer.from(rest[1] ?? "", "base64")));
+    } else if (word === "request" && node) {
+      await serve(node, ...rest);
+    } else if (word === "answer" && node && rest[2]) {
+      await act(node, () => node.receive(Number(rest[0]), Buffer.from(rest[2], "base64")));
+    } else if (word === "failed" && node) {
+      await act(node, () => node.failed(Number(rest[0])));
     } else if (word === "put" && node) {
       node.writeId = [node.me, Number(rest[0])];
       await act(node, () => node.write(rest[1], Buffer.from(rest[2] ?? "", "base64")));
@@ -128,6 +149,16 @@ async function run(Class, ...firstLines) {
     }
   }
   process.exit();
+}
+
+/** Handles a request. Its answer, which may be empty, has to precede any new request to the sender. */
+async function serve(node, sender, connection, data = "") {
+  const position = said.length;
+  node.pendingAnswer = [];
+  await act(node, () => node.receive(Number(sender), Buffer.from(data, "base64")));
+  const [cause = "other", answer = ""] = node.pendingAnswer;
+  said.splice(position, 0, `answer ${node.me} ${sender} ${connection} ${cause} ${answer}`);
+  node.pendingAnswer = null;
 }
 
 /** A new run begins. */

@@ -17,6 +17,7 @@ the same run.
 
 import base64
 import heapq
+import itertools
 import random
 import sys
 import zlib
@@ -26,16 +27,20 @@ SECOND = 10**9
 now = 0  # in nanoseconds
 settings = {}  # the scenario's [node] table, as strings
 _output, _timers, _nodes = [], [], {}
+_connections = itertools.count()
 
 
 class Node:
-    """A node. Override the four methods below."""
+    """A node. Override the first five methods as needed."""
 
     def start(self, members):
         """Called at startup with all other members or, if self.joins is set, the seeds to join through."""
 
     def receive(self, sender, data):
-        """Called when a packet arrives."""
+        """Called when a datagram, request or nonempty answer arrives."""
+
+    def failed(self, to):
+        """Called when a request fails."""
 
     def wake(self):
         """Called when the timer set by wake_after fires."""
@@ -49,6 +54,16 @@ class Node:
         Results break traffic down by `cause`: probe, ack, updates, delta, heartbeat, other and more.
         """
         self._say("packet", to, cause, base64.b64encode(data).decode())
+
+    def request(self, to, data, cause="other"):
+        """Sends bytes of any length over a new TCP connection."""
+        self._say("request", to, next(_connections), cause, base64.b64encode(data).decode())
+
+    def answer(self, data, cause="other"):
+        """Responds to the request that `receive` is handling, over the same connection."""
+        if self._answer != "":
+            raise RuntimeError("there is no request to answer")
+        self._answer = f"{cause} {base64.b64encode(data).decode()}"
 
     def wake_after(self, seconds):
         """Calls wake after this time. A later call replaces an earlier one."""
@@ -85,16 +100,21 @@ class Node:
         _output.append(" ".join(map(str, (what, self.me, *words))))
 
 
-def run(make, lacks=()):
+def run(make, lacks=(), keeps_state=False, setting_names=()):
     """Runs nodes until rumormill exits, creating each one by calling `make` without arguments.
 
     `lacks` lists the events that your nodes never report, so that results don't show a misleading 0:
     "suspected" if they have no suspicion, "received" if they don't replicate writes, and "dead" if they have
-    no failure detector.
+    no failure detector. Set `keeps_state` if they are a key-value store. With `setting_names`, rumormill
+    rejects any other [node] key.
     """
     global now
     for word in lacks:
         print("lacks", word)
+    if keeps_state:
+        print("keeps state")
+    if setting_names:
+        print("settings", *setting_names)
 
     instances = 0
     for line in sys.stdin:
@@ -107,6 +127,7 @@ def run(make, lacks=()):
             node = make()
             node.me, node.generation, node.random = int(me), int(generation), random.Random(int(seed))
             node.write_id, node._instance, node._timer = None, instances, None
+            node._answer = None
             node.joins = how == "join"
             _nodes[node.me] = node
             members = range(int(known[0])) if how == "warm" else map(int, known)
@@ -115,14 +136,28 @@ def run(make, lacks=()):
             _run(int(rest[0]))
         elif word in ("stop", "leave"):
             _nodes.pop(int(rest[0]), None)
-        elif word in ("packet", "put") and int(rest[0]) in _nodes:
-            node = _nodes[int(rest[0])]
-            data = base64.b64decode(rest[-1])
-            if word == "packet":
-                node.receive(int(rest[1]), data)
-            else:
-                node.write_id = (node.me, int(rest[1]))
-                node.write(rest[2], data)
+        elif word in ("packet", "request", "answer", "failed", "put") and int(rest[0]) in _nodes:
+            _deliver(word, _nodes[int(rest[0])], int(rest[1]), rest[2:])
+
+
+def _deliver(word, node, number, rest):
+    """`number` is the peer, or the count of a write."""
+    if word == "failed":
+        return node.failed(number)
+
+    data = base64.b64decode(rest[-1])
+    if word == "put":
+        node.write_id = (node.me, number)
+        node.write(rest[0], data)
+    elif word == "request":
+        # The answer, which may be empty, has to precede any new request to the sender.
+        position = len(_output)
+        node._answer = ""
+        node.receive(number, data)
+        _output.insert(position, f"answer {node.me} {number} {rest[0]} {node._answer or 'other'}")
+        node._answer = None
+    elif word == "packet" or data:
+        node.receive(number, data)
 
 
 def _run(until):

@@ -103,6 +103,9 @@ func Lacks(word string) { fmt.Println("lacks", word) }
 // Reports announces that nodes call Lost ("lost"), so results can show 0 for it. Call it before Run.
 func Reports(word string) { fmt.Println("reports", word) }
 
+// KeepsState declares that the nodes are a key-value store. Call it before Run.
+func KeepsState() { fmt.Println("keeps state") }
+
 // Setting stores the value of a [node] key in variable, if the scenario sets it.
 func Setting[T int | float64 | bool | string | time.Duration](key string, variable *T) {
 	text, isSet := settings[key]

@@ -163,6 +163,11 @@ pub fn reports_lost() {
     println!("reports lost");
 }
 
+/// Declares that the nodes are a key-value store. Call this before [`run`].
+pub fn keeps_state() {
+    println!("keeps state");
+}
+
 /// Exits with an error message, which rumormill displays.
 pub fn fail(text: &str) -> ! {
     eprintln!("{text}");

@@ -33,6 +33,7 @@ static BINARY_WRITES: Mutex<BTreeSet<(usize, u64)>> = Mutex::new(BTreeSet::new()
 fn main() {
     rumormill::lacks("suspected");
     rumormill::reports_lost();
+    rumormill::keeps_state();
     rumormill::run(BOOT, member);
 }
 

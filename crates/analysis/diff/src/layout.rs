@@ -8,7 +8,7 @@ use rumormill_report::{
     export::markdown,
     layout::{Block, Fact, Tone, title, with_warning_markers},
 };
-use rumormill_results::{Row, Summary};
+use rumormill_results::{Row, Summary, metric};
 
 use crate::{
     ComparedMetric, ComparedPoint, Comparison, Conclusion, Diff, Failures, Finding, report::find_row,
@@ -219,5 +219,9 @@ impl Finding {
 fn rule(diff: &Diff) -> String {
     // The cast drops the rounding error of the multiplication.
     let percent = (diff.min_effect * 100.0) as f32;
-    format!("a regression is more than {percent}% worse, with p ≤ {} (t-test)", diff.significance)
+    let mut costs = String::new();
+    if diff.rows.iter().any(|row| row.is_judged && metric::NODE_COSTS.contains(&row.metric)) {
+        costs = format!(" ({}% for CPU and memory)", (diff.cost_tolerance() * 100.0) as f32);
+    }
+    format!("a regression is more than {percent}% worse{costs}, with p ≤ {} (t-test)", diff.significance)
 }

@@ -39,6 +39,9 @@ pub(crate) const DATA_LOSSES: [Metric; 3] = [metric::UNDELIVERED, metric::DIVERG
 /// The default tolerance, relative to the old value.
 const TOLERANCE: f64 = 0.05;
 
+/// The least tolerance for CPU time and memory, which vary even between identical runs.
+const COST_TOLERANCE: f64 = 0.5;
+
 /// The significance level, applied after correcting for multiple tests.
 const SIGNIFICANCE: f64 = 0.05;
 
@@ -52,16 +55,14 @@ pub(crate) fn evaluate(sides: &Sides<Vec<ComparedPoint>>, criteria: &Criteria) -
         vanished: Vec::new(),
     };
 
-    let evaluated = evaluated_metrics(criteria);
     for old in &sides.old {
         if let Some(new) = sides.new.iter().find(|new| new.name == old.name) {
-            diff.add_point(Sides { old, new }, &evaluated, criteria);
+            diff.add_point(Sides { old, new }, criteria);
         }
     }
 
     for row in &mut diff.rows {
-        let has_threshold = criteria.thresholds.iter().any(|threshold| threshold.metric() == row.metric);
-        row.is_judged = has_threshold || evaluated.contains(&row.metric);
+        row.is_judged |= criteria.thresholds.iter().any(|threshold| threshold.metric() == row.metric);
     }
 
     let tested: Vec<_> = diff.rows.iter_mut().filter(|row| row.p_value.is_some()).collect();
@@ -75,11 +76,14 @@ pub(crate) fn evaluate(sides: &Sides<Vec<ComparedPoint>>, criteria: &Criteria) -
     diff
 }
 
-fn evaluated_metrics(criteria: &Criteria) -> Vec<Metric> {
+fn evaluated_metrics(criteria: &Criteria, runs: &Sides<Vec<&Run>>) -> Vec<Metric> {
     if !criteria.only.is_empty() {
         return criteria.only.clone();
     }
-    EVALUATED.into()
+
+    // Costs can only be judged if the code under test has its own processes on both sides.
+    let has_costs = runs.iter().flatten().all(|run| run.metrics.has(metric::MEMORY_PER_NODE));
+    if has_costs { [&EVALUATED[..], &metric::NODE_COSTS].concat() } else { EVALUATED.into() }
 }
 
 /// The evaluated metrics, followed by those with thresholds and by others that help to explain a change.
@@ -93,9 +97,14 @@ fn listed_metrics(evaluated: &[Metric], criteria: &Criteria, runs: &[&Run]) -> V
 }
 
 impl Diff {
-    fn add_point(&mut self, points: Sides<&ComparedPoint>, evaluated: &[Metric], criteria: &Criteria) {
+    pub(crate) const fn cost_tolerance(&self) -> f64 {
+        self.min_effect.max(COST_TOLERANCE)
+    }
+
+    fn add_point(&mut self, points: Sides<&ComparedPoint>, criteria: &Criteria) {
         for name in points.old.variant_names() {
             let all_runs = points.map(|point| point.runs_of(name));
+            let evaluated = &evaluated_metrics(criteria, &all_runs);
             let runs = paired_runs(&all_runs);
             self.count_runs(runs.as_ref().map(Vec::len));
 
@@ -109,7 +118,7 @@ impl Diff {
                     && let Some(means) = new_data_loss(metric, &all_runs)
                 {
                     let row = ComparedMetric::new(&points.old.name, name, metric, means);
-                    self.rows.push(ComparedMetric { finding: Finding::Worse, ..row });
+                    self.rows.push(ComparedMetric { finding: Finding::Worse, is_judged: true, ..row });
                 } else if let Some(samples) = MetricTest::new(metric, &runs) {
                     let row = ComparedMetric::new(&points.old.name, name, metric, samples.means);
                     self.add_row(row, &samples, evaluated);
@@ -125,9 +134,14 @@ impl Diff {
 
     /// Adds a row with a provisional finding. Significance is decided later, once all p-values are known.
     fn add_row(&mut self, mut row: ComparedMetric, samples: &MetricTest, evaluated: &[Metric]) {
+        let is_tolerated_cost = metric::NODE_COSTS.contains(&row.metric)
+            && row.change.is_some_and(|change| change.abs() <= self.cost_tolerance());
+
+        row.is_judged = evaluated.contains(&row.metric);
         row.finding = match samples.p_value {
-            _ if !evaluated.contains(&row.metric) || row.is_marked() => Finding::NotEvaluated,
+            _ if !row.is_judged || row.is_marked() => Finding::NotEvaluated,
             _ if row.old == row.new => Finding::Same,
+            _ if is_tolerated_cost => Finding::Small,
             None => Finding::TooFewRuns,
             Some(_) if samples.is_order_unknown => Finding::NotEvaluated,
             Some(_) if samples.fails_on_one_side_only => row.direction(),

@@ -7,7 +7,7 @@ use std::{collections::BTreeMap, path::Path};
 
 use clap::Args;
 use rumormill_harness::{Error, Registry, Variant, comparison};
-use rumormill_results::{Point, Threshold, check_selector};
+use rumormill_results::{Metric, Point, Threshold, check_selector, metric};
 use rumormill_scenario::{Clock, Matrix, Scenario, ScenarioBuilder};
 
 use crate::{
@@ -78,7 +78,7 @@ impl CaseOptions {
     }
 
     /// The `protocol` values of the programs.
-    fn recipes(&self) -> impl Iterator<Item = String> {
+    pub(crate) fn recipes(&self) -> impl Iterator<Item = String> {
         self.program.iter().map(|program| programs::protocol(program))
     }
 
@@ -151,14 +151,38 @@ pub(crate) fn require_real_time(cause: &str, builder: &mut ScenarioBuilder) -> R
     Ok(builder.set_defaults(&["clock=real"])?)
 }
 
-/// Parses the scenario's thresholds, and checks that each one selects a row.
+/// Parses the scenario's thresholds, and checks that each one selects rows that can have its metric.
 pub(crate) fn thresholds(variants: &[Variant]) -> Result<Vec<Threshold>, Error> {
     let thresholds = options::thresholds(&variants[0].scenario.thresholds, false)?;
     for threshold in &thresholds {
         let rows = variants.iter().map(|variant| (&variant.point, variant.name));
         check_selector(threshold, threshold.selector(), rows).map_err(Error::input)?;
+
+        let mut selected =
+            variants.iter().filter(|variant| variant.point.is_selected(variant.name, threshold.selector()));
+        if let Some(variant) = selected.find(|variant| !can_measure(variant, threshold.metric())) {
+            return Err(unmeasured_cost(threshold, variant.name));
+        }
     }
     Ok(thresholds)
+}
+
+fn can_measure(variant: &Variant, metric: Metric) -> bool {
+    let has_processes = cfg!(target_os = "linux") && (variant.has_programs() || variant.command().is_some());
+    if metric == metric::CPU_PER_NODE {
+        has_processes || !variant.backend.name().has_virtual_time()
+    } else {
+        has_processes || metric != metric::MEMORY_PER_NODE
+    }
+}
+
+/// The error for a threshold on the CPU time or memory of a variant that has no processes of its own.
+pub(crate) fn unmeasured_cost(threshold: &Threshold, variant: &str) -> Error {
+    Error::input(format!(
+        "threshold `{threshold}`: {} is not measured for {variant}",
+        threshold.metric().name()
+    ))
+    .hint("it is measured for `--library` and `--program` on Linux, such as `--program rumormill-node`")
 }
 
 /// Gives compared libraries and programs labels that tell them apart.

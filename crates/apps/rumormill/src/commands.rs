@@ -21,6 +21,7 @@ use clap::{ArgAction, Args, CommandFactory, FromArgMatches, Parser, Subcommand, 
 use rumormill_harness::{Error, Registry};
 
 use crate::{
+    backends::programs,
     cases::CaseOptions,
     exit_code::SUCCESS,
     terminal::{interruption, log, output},
@@ -172,16 +173,26 @@ pub(crate) struct CompletionsArgs {
 }
 
 impl CliCommand {
-    /// The commands passed to `--library` . Scenarios are untrusted and can't add any.
-    fn libraries(&self) -> &[String] {
-        match self {
-            Self::Compare(args) => &args.library,
-            Self::Load(args) => &args.cases.library,
-            Self::Run(args) => &args.cases.library,
-            Self::Hunt(args) => args.library.as_slice(),
-            Self::Check(args) => args.library.as_slice(),
-            _ => &[],
+    /// Registers the libraries and programs on the command line. Scenarios are untrusted and can't add any.
+    fn register_external_code(&self, registry: &mut Registry) -> Result<(), Error> {
+        let cases = match self {
+            Self::Compare(args) => args,
+            Self::Load(args) => &args.cases,
+            Self::Run(args) => &args.cases,
+            // These don't report CPU time or memory, so they can reuse processes.
+            Self::Hunt(hunt::HuntArgs { library, .. }) | Self::Check(check::CheckArgs { library, .. }) => {
+                registry.extend(rumormill_external::all(library.as_slice(), true, &interruption::flag()));
+                return Ok(());
+            }
+            _ => return Ok(()),
+        };
+
+        for recipe in cases.recipes() {
+            let declaration = programs::declaration(&recipe)?;
+            registry.add_program(recipe.leak(), declaration);
         }
+        registry.extend(rumormill_external::all(&cases.library, false, &interruption::flag()));
+        Ok(())
     }
 }
 
@@ -200,7 +211,7 @@ pub(crate) fn dispatch(line: &[OsString], registry: &Registry) -> Result<u8, Err
     tracing::info!(version = VERSION, arguments = ?&line[1..], "starting");
 
     let mut registry = registry.clone();
-    registry.extend(rumormill_external::all(command.libraries(), &interruption::flag()));
+    command.register_external_code(&mut registry)?;
     let registry = &registry;
 
     match command {

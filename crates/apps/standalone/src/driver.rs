@@ -4,14 +4,16 @@ use std::time::Duration;
 
 use rumormill_net::{NodeGeneration, QuicNode};
 use rumormill_node::generation_of;
-use rumormill_protocol::{self as protocol, Command, Key, NodeId, RejectReason, Status, Time, Value};
+use rumormill_protocol::{self as protocol, Command, Dot, Key, NodeId, RejectReason, Status, Time, Value};
 use tokio::{
     select,
     sync::{broadcast, mpsc, watch},
     task::yield_now,
 };
 
-use crate::{Error, Event, WriteError, host::Host, join::Discovery, seeds::INCOMPATIBLE, state};
+use crate::{
+    Error, Event, WriteError, guarded::WRITES_LOG, host::Host, join::Discovery, seeds::INCOMPATIBLE, state,
+};
 
 /// Limit on the total size of a node's own values, which every peer holds in memory too.
 const OWN_VALUE_BYTES_MAX: usize = 8 << 20;
@@ -160,8 +162,10 @@ impl Driver {
         });
 
         // A ready node has finished recovering, so it decides at once. `run` has drained all earlier events.
-        if let Some(protocol::Event::Rejected { rejection, .. }) = self.node.poll_event() {
-            return Err(write_error(rejection));
+        match self.node.poll_event() {
+            Some(protocol::Event::Rejected { rejection, .. }) => return Err(write_error(rejection)),
+            Some(protocol::Event::Wrote { dot, .. }) => log_write(dot),
+            _ => {}
         }
         self.last_write_at = self.host.clock.now();
         Ok(())
@@ -232,6 +236,8 @@ impl Driver {
                     }
                     // Make the next write count the recovered values.
                     self.own_bytes_bound = OWN_VALUE_BYTES_MAX;
+                } else {
+                    log_write(dot);
                 }
                 if self.events.receiver_count() > 0
                     && let Some(change) = state::change(&self.node, dot)
@@ -251,6 +257,10 @@ impl Driver {
         tracing::info!(generation = member.generation, address, "node {} {verb} {}", id.0, status.name());
         let _ = self.events.send(Event::Member(member));
     }
+}
+
+fn log_write(dot: Dot) {
+    tracing::debug!(target: WRITES_LOG, "stored w{}x{}", dot.writer.0, dot.counter);
 }
 
 pub(crate) fn write_error(rejection: RejectReason) -> WriteError {

@@ -16,6 +16,9 @@ use tokio::sync::watch;
 
 use crate::readiness::{CatchUp, Ready};
 
+/// The log target through which the `rumormill-node` recipe follows writes.
+pub(crate) const WRITES_LOG: &str = "rumormill_standalone::writes";
+
 /// What the safeguards have concluded so far.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Health {
@@ -164,6 +167,7 @@ impl GuardedNode {
     fn become_ready(&mut self) {
         self.catch_up = None;
         self.health.send_modify(|health| health.is_ready = true);
+        tracing::debug!(target: WRITES_LOG, "accepting writes");
 
         for (peer, hello) in std::mem::take(&mut self.joining_hellos) {
             self.outputs.push_back(send(

@@ -8,7 +8,7 @@ use rumormill_harness::{
     Backend, Error, IN_PROGRESS_LOGS_DIR, Progress, ResourceNeeds, Resources, Variant, network,
     raise_descriptor_limit,
 };
-use rumormill_protocol::IpVersion;
+use rumormill_protocol::{ExternalDeclaration, IpVersion};
 use rumormill_results::{Metric, MetricGroup, Problem, Run, metric};
 use rumormill_scenario::{BackendKind, Boot, Fault, FaultKind, Scenario, TraceValue, Values};
 use tracing::info;
@@ -179,7 +179,8 @@ pub fn protocol(program: &str) -> String {
 /// # Errors
 /// Fails if the recipe cannot be read or the program cannot run the scenario.
 pub fn variant(scenario: &Scenario) -> Result<Variant, Error> {
-    let (name, recipe) = Recipe::load(&scenario.protocol)?;
+    let (name, mut recipe) = Recipe::load(&scenario.protocol)?;
+    recipe.configure(scenario).map_err(Error::input)?;
     validate(&name, &recipe, scenario)?;
 
     let mut scenario = scenario.clone();
@@ -203,9 +204,13 @@ pub fn variant(scenario: &Scenario) -> Result<Variant, Error> {
     capabilities.sends_single_writes = recipe.events.copy.is_some();
 
     // Protocol names are `'static`. Leaking is fine because a command names only a few programs.
-    let name: &'static str = name.leak();
+    let program: &'static str = name.leak();
+    let name = match scenario.node.explicit_text("sync") {
+        Some(strategy) if recipe.node.contains_key("sync") => strategy.leak(),
+        _ => program,
+    };
     let backend = ProgramsBackend { recipe: Arc::new(recipe), unsupported, replaces_values };
-    Ok(Variant { name, ..Variant::without_factory(scenario, name, Arc::new(backend)) })
+    Ok(Variant { name, ..Variant::without_factory(scenario, program, Arc::new(backend)) })
 }
 
 /// Rejects unsupported events that are still in the scenario. Those of a trace can't be removed, because they
@@ -239,6 +244,16 @@ fn check_trace(name: &str, scenario: &Scenario, unsupported: &[UnsupportedSettin
     Ok(())
 }
 
+/// What the recipe that `protocol` names declares.
+///
+/// # Errors
+/// Fails if the recipe cannot be read.
+pub fn declaration(protocol: &str) -> Result<ExternalDeclaration, Error> {
+    let (_, Recipe { keeps_state, node, .. }) = Recipe::load(protocol)?;
+    let settings = node.into_iter().map(|(name, default)| (name, Some(default))).collect();
+    Ok(ExternalDeclaration { keeps_state, settings })
+}
+
 /// Whether the recipe that `protocol` names can pass JSON values to its program.
 ///
 /// # Errors
@@ -250,13 +265,13 @@ pub fn carries_json(protocol: &str) -> Result<bool, Error> {
 
 /// Whether the scenario writes values that the recipe can't pass through unchanged.
 fn replaces_values(scenario: &Scenario, recipe: &Recipe) -> bool {
-    if !scenario.has_writes() {
+    if !scenario.has_writes() && !recipe.keeps_state {
         return false;
     }
     let Some(command) = &recipe.write else { return false };
     let is_replaced = |value: &[u8]| !write_template::can_pass_unchanged(command, value);
     let replaces_generated = match &scenario.workload.values {
-        Values::Random => true,
+        Values::Random => is_replaced(&[0xff]),
         Values::Json => is_replaced(b"{}"),
         Values::File(file) => file.content().unwrap_or_default().iter().any(|value| is_replaced(value)),
     };

@@ -19,9 +19,9 @@ use std::{
 use nix::sys::signal::Signal;
 use rumormill_harness::{
     Action, Capabilities, Cluster, ClusterError, CounterSnapshot, Inspection, InterfaceCounter, NodeSnapshot,
-    Stall, StallMonitor, TimedEvent,
+    ProcessMeter, Stall, StallMonitor, TimedEvent, processes_in,
 };
-use rumormill_protocol::{Command, Dot, Event, MessageCategory, NodeId, RejectReason, Status, Time};
+use rumormill_protocol::{Command, MessageCategory, NodeId, Status, Time};
 use rumormill_results::{Histogram, MachineUsage, Problem};
 use rumormill_scenario::Clock;
 use tracing::{debug, info};
@@ -30,13 +30,12 @@ use crate::{
     leave::LeaveMethod,
     line_kind::LineKind,
     log::{LogLine, tail},
-    machine::CpuTicks,
     node::{ProgramNode, RunContext},
     spec::{ProgramClusterSpec, UnexpectedExits},
     suspicions::Suspicions,
     switch::PacketSwitch,
     watchdog::Watchdog,
-    write_template::{self, WriteTemplate},
+    write_template,
 };
 
 /// Suspicions this soon after a restart are ignored, because they may stem from a probe sent before it.
@@ -94,7 +93,8 @@ pub(crate) struct ProgramCluster {
     /// Set when the measured phase begins. Before that, a program exiting aborts the run.
     has_booted: bool,
     unexpected_exits: UnexpectedExits,
-    ticks_at_start: CpuTicks,
+    /// Active during the measured phase.
+    meter: Option<ProcessMeter>,
     memory_at_start_bytes: Option<u64>,
     watchdog: Watchdog,
 }
@@ -172,6 +172,9 @@ impl ProgramCluster {
 
         if self.reaped_at.elapsed() >= REAP_INTERVAL {
             self.reaped_at = Instant::now();
+            if let Some(meter) = &mut self.meter {
+                meter.sample(&self.context.groups.leaders());
+            }
             self.reap()?;
         }
         Ok(())
@@ -217,15 +220,13 @@ impl ProgramCluster {
                 self.handle_refutation(id, at);
                 None
             }
-            LineKind::Value => write_template::parse(subject).and_then(|dot| node.record_write(dot)),
+            LineKind::Value => write_template::parse(subject)
+                .and_then(|dot| node.record_write(dot, self.context.recipe.numbers_writes())),
             LineKind::Copy => {
                 node.copies += 1;
                 None
             }
-            LineKind::Rejected => write_template::parse(subject).map(|dot| Event::Rejected {
-                request_id: dot.counter,
-                rejection: RejectReason::CommandFailed,
-            }),
+            LineKind::Rejected => write_template::parse(subject).and_then(|dot| node.record_rejection(dot)),
             LineKind::Alive | LineKind::Suspect | LineKind::Dead | LineKind::Left => {
                 if let Some(member) = self.member(subject) {
                     self.apply_status(at, id, line_kind, member);
@@ -365,7 +366,7 @@ impl ProgramCluster {
             Command::Leave => {
                 node.is_leaving = true;
                 return match &self.context.recipe.leave {
-                    Some(LeaveMethod::Command(command)) => node.spawn_command(&self.context, command, None),
+                    Some(LeaveMethod::Command(command)) => node.spawn_command(&self.context, command),
                     Some(LeaveMethod::Signal(signal)) => {
                         if let Some(process) = &node.process {
                             process.send(*signal);
@@ -375,13 +376,8 @@ impl ProgramCluster {
                     None => Ok(()),
                 };
             }
-            Command::Put { request_id, value, .. } => {
-                node.requested_writes.insert(request_id);
-                let dot = Dot { writer: id, counter: request_id };
-                let write = self.context.recipe.write.clone();
-                return write.map_or(Ok(()), |write| {
-                    node.spawn_command(&self.context, &write, Some(WriteTemplate::new(dot, &value, &write)))
-                });
+            Command::Put { request_id, key, value } => {
+                return node.write(&self.context, request_id, key, &value);
             }
             Command::Propose { .. } | Command::Delete { .. } => return Ok(()),
         };
@@ -472,11 +468,17 @@ impl Cluster for ProgramCluster {
     fn begin_usage(&mut self) {
         self.suspend_queries(true);
         self.has_booted = true;
-        self.ticks_at_start = CpuTicks::now();
+        self.meter = Some(ProcessMeter::start(&program_pids()));
     }
 
     fn end_usage(&mut self, own: MachineUsage) -> MachineUsage {
-        let report = self.ticks_at_start.add_to(own);
+        let mut report = self.meter.take().unwrap_or_default().stop(&program_pids(), own);
+        // The programs were counted among the machine's other processes.
+        let cores = thread::available_parallelism().map_or(1, usize::from) as f64;
+        let fraction =
+            (report.cpu_seconds - own.cpu_seconds) / (cores * own.wall_seconds).max(f64::MIN_POSITIVE);
+        report.other_cpu_fraction = own.other_cpu_fraction.map(|other| (other - fraction).max(0.0));
+
         self.suspend_queries(false);
         self.query_members();
         report
@@ -563,6 +565,11 @@ impl Drop for ProgramCluster {
             node.process = None;
         }
     }
+}
+
+/// Every process in the sandbox except init and this one, each of which has its own group.
+fn program_pids() -> Vec<i32> {
+    processes_in(|group| group != 1 && group != std::process::id().cast_signed())
 }
 
 fn describe_exit(status: ExitStatus) -> String {

@@ -3,7 +3,7 @@
 //! A [recipe](crate::Recipe) is a TOML file that describes how to run a third-party program as a node.
 
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     fs::{self, File},
     io::{self, Write},
     path::Path,
@@ -16,7 +16,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rumormill_protocol::{Dot, Event, NodeId, Time};
+use rumormill_harness::INITIAL_WRITE;
+use rumormill_protocol::{Dot, Event, Key, NodeId, RejectReason, Time};
 use tracing::debug;
 
 use crate::{
@@ -28,6 +29,7 @@ use crate::{
     template::Template,
     view::MemberView,
     work_dir::WorkDir,
+    write_queue::WriteQueue,
     write_template::WriteTemplate,
 };
 
@@ -63,7 +65,8 @@ impl RunContext {
     fn run(&self, id: NodeId, values: &Placeholders, command: &Template) -> io::Result<String> {
         let host = &self.hosts[id.index()];
         let line = values.fill(command);
-        let response = run_command(host, Path::new(&values.directory), &values.environment, &line);
+        let body = values.write.as_ref().map_or(&[][..], |write| &write.body);
+        let response = run_command(host, Path::new(&values.directory), &values.environment, &line, body);
         if let Err(error) = &response {
             // Keep the note short, because our errors quote only the tail of the log.
             let error = error.to_string();
@@ -93,8 +96,11 @@ pub(crate) struct ProgramNode {
     pub(crate) peers: Vec<NodeId>,
     /// Copies of writes that it has received.
     pub(crate) copies: u64,
-    /// Writes issued to this generation, as opposed to earlier ones that peers may send back.
-    pub(crate) requested_writes: BTreeSet<u64>,
+    /// The number of writes requested of all generations.
+    write_count: u64,
+    /// The request ID of each write that this generation has yet to log, by counter.
+    requested_writes: BTreeMap<u64, u64>,
+    write_queue: WriteQueue,
     known_writes: BTreeSet<Dot>,
     pub(crate) view: MemberView,
 }
@@ -111,21 +117,44 @@ impl ProgramNode {
             has_ended: false,
             peers: Vec::new(),
             copies: 0,
-            requested_writes: BTreeSet::new(),
+            write_count: 0,
+            requested_writes: BTreeMap::new(),
+            write_queue: WriteQueue::new(),
             known_writes: BTreeSet::new(),
             view: MemberView::new(id, nodes),
         }
     }
 
     pub(crate) fn next_generation(&self, nodes: usize) -> Self {
-        Self { generation: self.generation + 1, copies: self.copies, ..Self::new(self.id, nodes) }
+        Self {
+            generation: self.generation + 1,
+            copies: self.copies,
+            write_count: self.write_count,
+            ..Self::new(self.id, nodes)
+        }
     }
 
     /// Applies a log line about a write. Returns an event if the node did not have the write.
-    pub(crate) fn record_write(&mut self, dot: Dot) -> Option<Event> {
-        let is_own = dot.writer == self.id && self.requested_writes.contains(&dot.counter);
-        let event = if is_own { Event::Wrote { request_id: dot.counter, dot } } else { Event::Received(dot) };
-        self.known_writes.insert(dot).then_some(event)
+    ///
+    /// If the program `numbers_writes` itself, its own ones are matched with our requests by their order.
+    pub(crate) fn record_write(&mut self, dot: Dot, numbers_writes: bool) -> Option<Event> {
+        if !self.known_writes.insert(dot) {
+            return None;
+        }
+
+        let request_id = if dot.writer != self.id {
+            None
+        } else if numbers_writes && self.is_ready {
+            self.requested_writes.pop_first().map(|(_, request_id)| request_id)
+        } else {
+            self.requested_writes.remove(&dot.counter)
+        };
+        Some(request_id.map_or(Event::Received(dot), |request_id| Event::Wrote { request_id, dot }))
+    }
+
+    pub(crate) fn record_rejection(&mut self, dot: Dot) -> Option<Event> {
+        let request_id = self.requested_writes.remove(&dot.counter)?;
+        Some(Event::Rejected { request_id, rejection: RejectReason::CommandFailed })
     }
 
     /// Whether the node has seen any write from `writer`.
@@ -152,8 +181,12 @@ impl ProgramNode {
         context.reader.follow(self.id, host, self.generation, output)
     }
 
-    /// Runs the recipe's `then` commands, followed by [member queries](Self::query_members).
-    pub(crate) fn run_post_start(&self, context: &Arc<RunContext>) -> io::Result<()> {
+    /// Starts the queued writes, and runs the recipe's `then` commands and [member queries](Self::query_members).
+    pub(crate) fn run_post_start(&mut self, context: &Arc<RunContext>) -> io::Result<()> {
+        if context.recipe.keeps_state {
+            self.write_queue.open(self.write_issuer(context))?;
+        }
+
         let mut commands = context.recipe.then.clone();
         commands.retain(|command| !self.peers.is_empty() || !command.mentions_seed());
         self.run_commands(context, commands)
@@ -208,32 +241,63 @@ impl ProgramNode {
         Ok(())
     }
 
-    /// Runs a recipe command in the background. If it fails, `write` counts as rejected.
-    pub(crate) fn spawn_command(
-        &self,
-        context: &Arc<RunContext>,
-        command: &Template,
-        write: Option<WriteTemplate>,
-    ) -> io::Result<()> {
+    /// Runs a recipe command in the background.
+    pub(crate) fn spawn_command(&self, context: &Arc<RunContext>, command: &Template) -> io::Result<()> {
+        let values = Placeholders::new(context, self.id, &self.peers);
         let context = context.clone();
         let id = self.id;
-        let generation = self.generation;
-        let peers = self.peers.clone();
         let command = command.clone();
+        thread::Builder::new()
+            .name("command".to_owned())
+            .spawn(move || context.run(id, &values, &command))
+            .map(drop)
+    }
 
-        thread::Builder::new().name("command".to_owned()).spawn(move || {
-            let mut values = Placeholders::new(&context, id, &peers);
-            values.write = write;
-            if context.run(id, &values, &command).is_err()
-                && let Some(write) = values.write
-            {
+    /// Issues a write in the background.
+    pub(crate) fn write(
+        &mut self,
+        context: &Arc<RunContext>,
+        request_id: u64,
+        key: Key,
+        value: &[u8],
+    ) -> io::Result<()> {
+        let Some(command) = &context.recipe.write else { return Ok(()) };
+        self.write_count += 1;
+        self.requested_writes.insert(self.write_count, request_id);
+        let write =
+            WriteTemplate::new(Dot { writer: self.id, counter: self.write_count }, key, value, command);
+
+        if context.recipe.keeps_state {
+            self.write_queue.push(write, request_id != INITIAL_WRITE);
+            return Ok(());
+        }
+        let issue = self.write_issuer(context);
+        thread::Builder::new().name("write".to_owned()).spawn(move || issue(write, false)).map(drop)
+    }
+
+    /// Returns a function that runs the `write` command, and reports a write that fails or is overdue.
+    fn write_issuer(&self, context: &Arc<RunContext>) -> impl Fn(WriteTemplate, bool) + use<> {
+        // A waiting thread must not keep the namespaces and the working directory alive.
+        let context = Arc::downgrade(context);
+        let Self { id, generation, .. } = *self;
+        let peers = self.peers.clone();
+
+        move |write, is_overdue| {
+            let Some(context) = context.upgrade() else { return };
+            let Some(command) = &context.recipe.write else { return };
+            let subject = write.name.clone();
+            let values = Placeholders { write: Some(write), ..Placeholders::new(&context, id, &peers) };
+            if is_overdue || context.run(id, &values, command).is_err() {
                 let at = Time::ZERO + context.epoch.elapsed();
-                let line =
-                    LogLine { at, node: id, generation, line_kind: LineKind::Rejected, subject: write.name };
-                let _ = context.lines.send(line);
+                let _ = context.lines.send(LogLine {
+                    at,
+                    node: id,
+                    generation,
+                    line_kind: LineKind::Rejected,
+                    subject,
+                });
             }
-        })?;
-        Ok(())
+        }
     }
 }
 
@@ -264,8 +328,8 @@ struct Placeholders {
     nodes: String,
     directory: String,
     here: String,
+    settings: Vec<(String, String)>,
     environment: Vec<(String, String)>,
-
     write: Option<WriteTemplate>,
 }
 
@@ -285,6 +349,12 @@ impl Placeholders {
             index: node.0.to_string(),
             nodes: context.hosts.len().to_string(),
             here: context.recipe.here.clone(),
+            settings: context
+                .recipe
+                .node
+                .iter()
+                .map(|(name, value)| (format!("node.{name}"), value.clone()))
+                .collect(),
             environment: Vec::new(),
             write: None,
         };
@@ -306,11 +376,12 @@ impl Placeholders {
             ("here", &self.here),
         ];
 
+        values.extend(self.settings.iter().map(|(name, value)| (name.as_str(), value.as_str())));
         if let Some(HostContact { name, ip }) = self.peers.first() {
             values.extend([("seed_name", name.as_str()), ("seed_ip", ip), ("peer_ips", &self.peer_ips)]);
         }
-        if let Some(WriteTemplate { name, payload }) = &self.write {
-            values.extend([("value", name.as_str()), ("payload", payload)]);
+        if let Some(WriteTemplate { key, name, payload, .. }) = &self.write {
+            values.extend([("value", name.as_str()), ("payload", payload), ("key", key)]);
         }
 
         text.fill(&values)
@@ -337,11 +408,11 @@ mod tests {
         let [old, new] = [1, 2].map(|counter| Dot { writer: NodeId(0), counter });
         let wrote = |dot: Dot| Some(Event::Wrote { request_id: dot.counter, dot });
         let mut node = ProgramNode::new(NodeId(0), 3);
-        node.requested_writes.insert(old.counter);
-        assert_eq!([node.record_write(old), node.record_write(old)], [wrote(old), None]);
+        node.requested_writes.insert(old.counter, old.counter);
+        assert_eq!([node.record_write(old, false), node.record_write(old, false)], [wrote(old), None]);
         let mut node = node.next_generation(3);
-        node.requested_writes.insert(new.counter);
-        assert_eq!(node.record_write(old), Some(Event::Received(old)));
-        assert_eq!(node.record_write(new), wrote(new));
+        node.requested_writes.insert(new.counter, new.counter);
+        assert_eq!(node.record_write(old, false), Some(Event::Received(old)));
+        assert_eq!(node.record_write(new, false), wrote(new));
     }
 }

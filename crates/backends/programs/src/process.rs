@@ -44,6 +44,11 @@ impl ProcessGroups {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// The first process of each group.
+    pub(crate) fn leaders(&self) -> Vec<i32> {
+        self.lock().iter().copied().collect()
+    }
+
     /// Kills all processes of these groups.
     pub(crate) fn kill(&self) {
         for &group in self.lock().iter() {
@@ -110,17 +115,22 @@ fn signal_group(group: i32, signal: Signal) {
 }
 
 /// Runs a command in the namespaces of a node and returns its output. `tcp PORT TEXT` sends the text to this
-/// port of the node instead.
+/// port of the node instead, and `PUT PORT PATH` sends `body` over HTTP.
 pub(crate) fn run_command(
     host: &VirtualHost,
     directory: &Path,
     environment: &[(String, String)],
     line: &str,
+    body: &[u8],
 ) -> io::Result<String> {
     trace!(node = host.name, "running {line:.200}");
     if let Some((port, text)) = line.strip_prefix("tcp ").and_then(|rest| rest.split_once(' ')) {
         let port = port.parse().map_err(io::Error::other)?;
-        return host.run_inside(|| request_over_tcp(port, text));
+        return host.run_inside(|| request_over_tcp(port, format!("{text}\r\n").as_bytes()));
+    }
+    if let Some((port, path)) = line.strip_prefix("PUT ").and_then(|rest| rest.split_once(' ')) {
+        let port = port.parse().map_err(io::Error::other)?;
+        return host.run_inside(|| put(port, path, body));
     }
 
     let mut command = shell(line, directory, environment);
@@ -134,12 +144,20 @@ pub(crate) fn run_command(
     Err(io::Error::other(format!("{}: {printed}{errors}", output.status)))
 }
 
-/// Sends a line to a local port. The response is complete when the node pauses or closes the connection. It
+fn put(port: u16, path: &str, body: &[u8]) -> io::Result<String> {
+    let head = format!("PUT {path} HTTP/1.0\r\nHost: localhost\r\nContent-Length: {}\r\n\r\n", body.len());
+    let response = request_over_tcp(port, &[head.as_bytes(), body].concat())?;
+    // A paused node is silent, but performs the write once it resumes.
+    let is_refused = response.split(' ').nth(1).is_some_and(|status| !status.starts_with('2'));
+    if is_refused { Err(io::Error::other(response)) } else { Ok(response) }
+}
+
+/// Sends a request to a local port. The response is complete when the node pauses or closes the connection. It
 /// is empty if the node sends nothing.
-fn request_over_tcp(port: u16, text: &str) -> io::Result<String> {
+fn request_over_tcp(port: u16, request: &[u8]) -> io::Result<String> {
     let mut connection = TcpStream::connect((Ipv4Addr::LOCALHOST, port))?;
     connection.set_read_timeout(Some(RESPONSE_TIMEOUT))?;
-    connection.write_all(format!("{text}\r\n").as_bytes())?;
+    connection.write_all(request)?;
 
     let mut response = vec![0; FIRST_READ_BYTES];
     let length = loop {
@@ -162,6 +180,7 @@ fn request_over_tcp(port: u16, text: &str) -> io::Result<String> {
 pub(crate) fn shell(line: &str, directory: &Path, environment: &[(String, String)]) -> Command {
     let mut command = Command::new("/bin/sh");
     command.arg("-c").arg(line).current_dir(directory).stdin(Stdio::null());
+    command.envs(std::env::current_exe().map(|path| ("RUMORMILL", path)));
     command.env_remove(ROLE_ENV_VAR).envs(environment.iter().map(|(name, value)| (name, value)));
     std::os::unix::process::CommandExt::process_group(&mut command, 0);
     command
@@ -184,6 +203,6 @@ mod tests {
     fn a_silent_node_yields_an_empty_response() {
         let node = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a port is free");
         let port = node.local_addr().expect("socket should be bound").port();
-        assert_eq!(request_over_tcp(port, "write").expect("listener should accept connections"), "");
+        assert_eq!(request_over_tcp(port, b"write").expect("listener should accept connections"), "");
     }
 }

@@ -1,7 +1,7 @@
 //! Recipes describe how to start a program and parse its log.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     fs::File,
     io::{self, Read},
     path::{Component, Path},
@@ -11,18 +11,24 @@ use anyhow::{Context, anyhow, bail};
 use regex_lite::Regex;
 use rumormill_harness::{Error, stem};
 use rumormill_protocol::{NodeKind, RECIPE_SUFFIX};
-use serde::Deserialize;
+use rumormill_scenario::Scenario;
+use serde::{Deserialize, Deserializer};
 use tracing::debug;
 
 use crate::{
-    leave::LeaveMethod, line_kind::LineKind, pattern::Pattern, process::shell, steady_after::SteadyAfter,
-    template::Template,
+    leave::LeaveMethod,
+    line_kind::LineKind,
+    pattern::Pattern,
+    process::shell,
+    steady_after::SteadyAfter,
+    template::{Template, is_plain_word},
 };
 
 const FILE_BYTES_MAX: u64 = 1 << 20;
 
 /// The recipes that come with rumormill.
-const BUILT_IN: [(&str, &str); 7] = [
+const BUILT_IN: [(&str, &str); 8] = [
+    ("rumormill-node", include_str!("../recipes/rumormill-node.toml")),
     ("serf", include_str!("../recipes/serf.toml")),
     ("nomad", include_str!("../recipes/nomad.toml")),
     ("alertmanager", include_str!("../recipes/alertmanager.toml")),
@@ -58,6 +64,12 @@ pub struct Recipe {
     /// Commands to run once the node is ready.
     #[serde(default)]
     pub then: Vec<Template>,
+    /// The settings that templates use as `{node.NAME}`, with their defaults.
+    #[serde(default, deserialize_with = "settings")]
+    pub(crate) node: BTreeMap<String, String>,
+    /// Whether the program is a key-value store.
+    #[serde(default)]
+    pub keeps_state: bool,
     /// The command that writes a value.
     pub write: Option<Template>,
     /// Maximum size of a write in bytes, including the write ID.
@@ -184,6 +196,25 @@ impl Recipe {
         recipe.check().map(|()| recipe)
     }
 
+    /// Replaces the default settings with the scenario's.
+    pub(crate) fn configure(&mut self, scenario: &Scenario) -> anyhow::Result<()> {
+        for (name, value) in &mut self.node {
+            let explicit = scenario.node.explicit_text(name);
+            if scenario.groups.iter().any(|group| group.node.explicit_text(name) != explicit) {
+                bail!("`group.node.{name}` is not supported by programs\nhint: set `node.{name}` instead");
+            }
+            if let Some(explicit) = explicit {
+                *value = explicit;
+            }
+        }
+        self.check_settings()
+    }
+
+    /// Whether the program chooses the counters in its write IDs, because it isn't given any.
+    pub(crate) fn numbers_writes(&self) -> bool {
+        self.write.as_ref().is_some_and(|write| !write.mentions("value"))
+    }
+
     /// Returns every log pattern with the kind of line that it matches.
     pub(crate) fn patterns(&self) -> Vec<(LineKind, Pattern)> {
         let events = &self.events;
@@ -287,23 +318,20 @@ impl Recipe {
 
         let placeholders =
             ["name", "ip", "seed_name", "seed_ip", "peer_ips", "ips", "index", "nodes", "dir", "here"];
-        let leave = match &self.leave {
-            Some(LeaveMethod::Command(command)) => Some(command),
-            _ => None,
-        };
-        let commands = [("start", Some(&self.start)), ("join", Some(&self.join)), ("leave", leave)];
-        let then = self.then.iter().map(|command| ("then", Some(command)));
-        let ask = self.view.as_ref().map(|view| ("view.ask", Some(&view.ask)));
-        for (key, command) in commands.into_iter().chain(then).chain(ask) {
-            if let Some(command) = command {
-                command.check(&placeholders).context(key)?;
-            }
+        for (key, command) in self.commands() {
+            command.check(&placeholders).context(key)?;
         }
+        self.check_settings()?;
 
-        let Some(write) = &self.write else { return Ok(()) };
-        let names: Vec<_> = placeholders.into_iter().chain(["value", "payload"]).collect();
-        write.check(&names).context("write")?;
-        if !write.mentions("value") {
+        if let Some(write) = &self.write {
+            write.check(&[&placeholders[..], &["key", "value", "payload"]].concat()).context("write")?;
+        }
+        if self.keeps_state
+            && (value.is_none() || self.write.as_ref().is_none_or(|write| !write.mentions("key")))
+        {
+            bail!("`keeps_state` requires `events.value`, and a `write` that uses `{{key}}`");
+        }
+        if self.numbers_writes() && !self.keeps_state {
             bail!(
                 "`write` does not use `{{value}}`\n\
                  hint: pass `{{value}}` to the program so that nodes can log the write by name"
@@ -311,6 +339,47 @@ impl Recipe {
         }
         Ok(())
     }
+
+    /// Every command but `write`, with its key.
+    fn commands(&self) -> Vec<(&'static str, &Template)> {
+        let mut commands = vec![("start", &self.start), ("join", &self.join)];
+        if let Some(LeaveMethod::Command(command)) = &self.leave {
+            commands.push(("leave", command));
+        }
+        commands.extend(self.then.iter().map(|command| ("then", command)));
+        commands.extend(self.view.iter().map(|view| ("view.ask", &view.ask)));
+        commands
+    }
+
+    /// Scenarios are untrusted, and their values end up in shell commands.
+    fn check_settings(&self) -> anyhow::Result<()> {
+        let commands = self.commands().into_iter().map(|(_, command)| command);
+        let templates = commands.chain(&self.write).chain(self.env.values()).chain(self.files.values());
+        let mut used: BTreeSet<_> =
+            templates.flat_map(Template::names).filter_map(|name| name.strip_prefix("node.")).collect();
+
+        for (name, value) in &self.node {
+            if !used.remove(name.as_str()) {
+                bail!("`node.{name}` is never used\nhint: pass `{{node.{name}}}` to the program");
+            }
+            if !is_plain_word(value) {
+                bail!(
+                    "`node.{name}` is {value:?}, which is not safe to pass to a program\n\
+                     hint: a value must match [A-Za-z0-9][A-Za-z0-9._-]*"
+                );
+            }
+        }
+        if let Some(name) = used.first() {
+            bail!("`{{node.{name}}}` has no default\nhint: add `{name}` to the recipe's `[node]` table");
+        }
+        Ok(())
+    }
+}
+
+/// Reads a table of any values as text.
+fn settings<'de, D: Deserializer<'de>>(input: D) -> Result<BTreeMap<String, String>, D::Error> {
+    let text = |value: toml::Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+    Ok(toml::Table::deserialize(input)?.into_iter().map(|(name, value)| (name, text(value))).collect())
 }
 
 /// Returns a recipe's contents and directory. Reads one byte past the limit so that the caller can detect
@@ -361,6 +430,9 @@ mod tests {
         assert!(placeholder.contains("{nmae}"), "{placeholder}");
 
         assert!(problem(&format!("{valid}write = 'put'\n")).contains("{value}"));
+        assert!(problem(&format!("{valid}keeps_state = true\nwrite = 'put {{value}}'")).contains("{key}"));
+        assert!(problem(&format!("{valid}node.speed = 3")).contains("never used"));
+        assert!(problem(&format!("{valid}files.conf = '{{node.speed}}'")).contains("no default"));
         assert!(problem("ready = 'up'").contains("`start`"));
     }
 

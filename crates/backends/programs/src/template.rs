@@ -46,9 +46,9 @@ impl Template {
         ["seed_ip", "seed_name", "peer_ips"].into_iter().any(|name| self.mentions(name))
     }
 
-    /// Returns an error if the text has an unknown placeholder.
+    /// Returns an error if the text has an unknown placeholder other than a setting.
     pub(crate) fn check(&self, known: &[&str]) -> anyhow::Result<()> {
-        match self.names().find(|name| !known.contains(name)) {
+        match self.names().find(|name| !known.contains(name) && !name.starts_with("node.")) {
             Some(name) => {
                 bail!("unknown placeholder `{{{name}}}`\nhint: expected one of {{{}}}", known.join("}, {"))
             }
@@ -56,7 +56,7 @@ impl Template {
         }
     }
 
-    fn names(&self) -> impl Iterator<Item = &str> {
+    pub(crate) fn names(&self) -> impl Iterator<Item = &str> {
         let mut rest = self.0.as_str();
         std::iter::from_fn(move || {
             let (_, name, after) = next(rest)?;
@@ -66,11 +66,21 @@ impl Template {
     }
 }
 
-/// Splits `text` around the next placeholder, whose name consists of lowercase letters and underscores.
+/// Whether `text` matches `[A-Za-z0-9][A-Za-z0-9._-]*`, so that it can't be mistaken for an option, a path or
+/// shell syntax.
+pub(crate) fn is_plain_word(text: &str) -> bool {
+    text.starts_with(|first: char| first.is_ascii_alphanumeric())
+        && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte))
+}
+
+/// Splits `text` around the next placeholder: `node.NAME`, or lowercase letters and underscores.
 fn next(text: &str) -> Option<(&str, &str, &str)> {
     text.match_indices('{').find_map(|(at, _)| {
         let (name, after) = text[at + 1..].split_once('}')?;
-        let is_name = !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_lowercase() || byte == b'_');
+        let is_name = match name.strip_prefix("node.") {
+            Some(setting) => is_plain_word(setting),
+            None => !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_lowercase() || byte == b'_'),
+        };
         is_name.then(|| (&text[..at], name, after))
     })
 }

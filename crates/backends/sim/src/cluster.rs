@@ -8,7 +8,7 @@ use std::{
 
 use rumormill_harness::{
     Action, Capabilities, Cluster, ClusterError, ContentionDetector, CounterSnapshot, Inspection,
-    ProgressSample, TimedEvent,
+    ProcessMeter, ProgressSample, TimedEvent, processes_in,
 };
 use rumormill_net::{
     NetworkConfig, PacketLog, QuicNode, QuicTemplate, StateQuery, StateReader, StateReport, TrafficCounters,
@@ -82,6 +82,7 @@ pub(crate) struct SimCluster<M: SimTransport> {
     now: Time,
     /// Drives nodes that have their own virtual clock.
     external_runtime: Option<Arc<dyn ExternalRuntime>>,
+    library_meter: ProcessMeter,
 }
 
 impl<M: SimTransport> SimCluster<M> {
@@ -129,6 +130,7 @@ impl<M: SimTransport> SimCluster<M> {
             now,
             template,
             external_runtime,
+            library_meter: ProcessMeter::default(),
         }
     }
 
@@ -241,10 +243,12 @@ impl<M: SimTransport> Cluster for SimCluster<M> {
 
     fn begin_usage(&mut self) {
         self.helper_cpu_time = Duration::ZERO;
+        self.library_meter = ProcessMeter::start(&library_pids(self.external_runtime.as_deref()));
     }
 
     fn end_usage(&mut self, own: MachineUsage) -> MachineUsage {
-        MachineUsage { cpu_seconds: own.cpu_seconds + self.helper_cpu_time.as_secs_f64(), ..own }
+        let own = MachineUsage { cpu_seconds: own.cpu_seconds + self.helper_cpu_time.as_secs_f64(), ..own };
+        std::mem::take(&mut self.library_meter).stop(&library_pids(self.external_runtime.as_deref()), own)
     }
 
     fn drain_events(&mut self, into: &mut dyn FnMut(TimedEvent)) {
@@ -335,6 +339,12 @@ impl<M: SimTransport> Cluster for SimCluster<M> {
         inspections.sort_unstable_by_key(|inspection| inspection.node);
         Ok(inspections)
     }
+}
+
+/// The processes of a library, including any that a wrapper script has started.
+fn library_pids(runtime: Option<&dyn ExternalRuntime>) -> Vec<i32> {
+    let Some(group) = runtime.and_then(ExternalRuntime::process_group) else { return Vec::new() };
+    processes_in(|other| other == group)
 }
 
 #[cfg(test)]

@@ -112,6 +112,11 @@ fn join(
     seeds: &[Contact],
 ) -> Result<(), Abort> {
     cluster.schedule_action(at, node, Action::Command(Command::Join { seeds: seeds.to_vec() }))?;
+    // `preload` writes their keys once the cluster has formed.
+    if scenario.node.is_external_store() {
+        return Ok(());
+    }
+
     for Entry { key, value, .. } in entries(scenario, node) {
         cluster.schedule_action(
             at,

@@ -21,6 +21,7 @@ mod log;
 mod machine;
 mod network;
 mod pool;
+mod preload;
 mod progress;
 mod registry;
 mod remote;
@@ -43,9 +44,9 @@ pub use failure::Error;
 pub use live_run::LiveRun;
 pub use log::{host_name, is_host_name, is_log, log_name, stem};
 pub use machine::{
-    ContentionDetector, Lock, Resources, SPARE_DESCRIPTORS, StallMonitor, UsageMeter, UsageSampler,
-    busy_fraction, cores, environment, ignores_hangups, machine_cores, max_parallel_runs,
-    raise_descriptor_limit, set_jobs, thread_cpu_time, usable_cores,
+    ContentionDetector, Lock, ProcessMeter, Resources, SPARE_DESCRIPTORS, StallMonitor, UsageMeter,
+    UsageSampler, busy_fraction, cores, environment, ignores_hangups, machine_cores, max_parallel_runs,
+    processes_in, raise_descriptor_limit, set_jobs, thread_cpu_time, usable_cores,
 };
 pub use network::network;
 pub use pool::pool;
@@ -62,6 +63,7 @@ pub use rumormill_net::{
     address_after_changes,
 };
 pub use rumormill_recorder::{
-    Capabilities, CounterSnapshot, DeliveryBatch, InterfaceCounter, ProgressSample, Stall, TimedEvent,
+    Capabilities, CounterSnapshot, DeliveryBatch, INITIAL_WRITE, InterfaceCounter, ProgressSample, Stall,
+    TimedEvent,
 };
 pub use rumormill_results::Phase;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use rumormill_protocol::{AnySpec, NodeId, ProtocolSpec, spec};
+use rumormill_protocol::{AnySpec, ExternalDeclaration, NodeId, ProtocolSpec, spec};
 use rumormill_scenario::{Protocols, Scenario, ScenarioBuilder};
 
 use crate::{Error, NodeFactory};
@@ -47,6 +47,11 @@ impl Registry {
     /// Adds a protocol, or replaces the one with the same name.
     pub fn add<P: ProtocolSpec>(&mut self) {
         self.extend([spec::<P>()]);
+    }
+
+    /// Registers what a program's recipe declares.
+    pub fn add_program(&mut self, recipe: &'static str, declaration: ExternalDeclaration) {
+        self.protocols.add_program(recipe, declaration);
     }
 
     /// Registers a hint to show when the user selects an unavailable protocol.

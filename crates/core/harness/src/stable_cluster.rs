@@ -7,13 +7,16 @@ use rumormill_recorder::BootResult;
 use rumormill_results::Phase;
 use rumormill_scenario::Scenario;
 
-use crate::{Cluster, TimedEvent, boot::boot, progress::Ticker, steady::wait_until_steady, stop::Abort};
+use crate::{
+    Cluster, TimedEvent, boot::boot, preload::preload, progress::Ticker, steady::wait_until_steady,
+    stop::Abort,
+};
 
 /// What we learned while the cluster formed.
 #[derive(Default)]
 pub(crate) struct StableCluster {
     pub(crate) boot: BootResult,
-    /// Each node's latest leadership event, and the last of the writes that preloaded its keys.
+    /// Each node's latest leadership event and corrupted value, and the last of the writes that preloaded its keys.
     pub(crate) events: Vec<TimedEvent>,
 }
 
@@ -30,18 +33,22 @@ impl StableCluster {
 
         let mut leaders = BTreeMap::new();
         let mut initial = BTreeMap::new();
+        let mut corrupted = BTreeMap::new();
         let mut record = |timed: TimedEvent| {
             match timed.event {
                 Event::LeaderChosen { .. } | Event::LeaderLost => leaders.insert(timed.node, timed),
                 Event::Wrote { .. } => initial.insert(timed.node, timed),
+                Event::Corrupted(_) => corrupted.insert(timed.node, timed),
                 _ => None,
             };
         };
 
         boot(scenario, cluster, ticker, &mut self.boot, &mut record)?;
         ticker.begin(Phase::Settle, cluster.now(), None);
+        self.boot.preload_problem = preload(scenario, cluster, ticker, &mut record)?;
         self.boot.unsteady_change = wait_until_steady(scenario, cluster, ticker, &mut record)?;
-        self.events = leaders.into_values().chain(initial.into_values()).collect();
+        self.events =
+            leaders.into_values().chain(initial.into_values()).chain(corrupted.into_values()).collect();
         Ok(())
     }
 }

@@ -56,7 +56,7 @@ pub(crate) fn wait_until_steady(
 
 /// Runs the cluster without actions until its sample time has advanced by at least `time`, and returns the
 /// actual amount. Events are passed to `record`.
-fn run_idle(
+pub(crate) fn run_idle(
     cluster: &mut dyn Cluster,
     ticker: &mut Ticker<'_>,
     time: Duration,

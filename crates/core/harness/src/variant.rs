@@ -8,7 +8,7 @@ use rumormill_scenario::{Scenario, changed_settings, unused_keys};
 
 use crate::{
     Backend, BootedCluster, Cluster, Error, NodeFactory, Progress, Registry, ResourceNeeds, comparison,
-    machine::environment, workload::dictionary,
+    machine::environment, preload, workload::dictionary,
 };
 
 /// One configuration to measure: a protocol, its settings and the backend that runs it.
@@ -167,7 +167,11 @@ impl Variant {
         let phases = &self.scenario.phases;
 
         let cool_down = phases.cool_down + self.scenario.drain_duration_max();
-        phases.warm_up + phases.measure + cool_down + self.scenario.crash_round_duration_max()
+        preload::duration_max(&self.scenario)
+            + phases.warm_up
+            + phases.measure
+            + cool_down
+            + self.scenario.crash_round_duration_max()
     }
 
     /// Boots and measures a cluster that a backend has started, then shuts it down, even on error.

@@ -3,8 +3,8 @@
 use std::{any::Any, marker::PhantomData, sync::Arc};
 
 use crate::{
-    ClusterShape, Configs, Declaration, Footprint, MakeNode, PoolConfig, ProtocolSpec, Transport,
-    Unsupported, make_nodes,
+    ClusterShape, Configs, Declaration, ExternalDeclaration, Footprint, MakeNode, PoolConfig, ProtocolSpec,
+    Transport, Unsupported, make_nodes,
 };
 
 /// Everything a protocol needs to configure a node.
@@ -36,10 +36,14 @@ pub trait AnySpec: Send + Sync {
         None
     }
 
-    /// The command that starts the nodes, if they run out of process. Such protocols accept arbitrary
-    /// `[node]` keys.
+    /// The command that starts the nodes, if they run out of process.
     fn command(&self) -> Option<&str> {
         None
+    }
+
+    /// What the [`command`](Self::command) declares about itself.
+    fn external_declaration(&self) -> ExternalDeclaration {
+        ExternalDeclaration::default()
     }
 
     /// See [`ProtocolSpec::limits`].

@@ -53,7 +53,7 @@ pub use hint::{HINT_SEPARATOR, split_hints};
 pub use id::{NodeId, WIRE_ID_BYTES, ZONES_MAX, mix, rank};
 pub use ip::{IpVersion, UnknownIpVersion};
 pub use link_config::{BACKLOG_BYTES, PoolConfig, idle_connections};
-pub use node_kind::{NodeKind, RECIPE_SUFFIX};
+pub use node_kind::{ExternalDeclaration, NodeKind, RECIPE_SUFFIX};
 pub use node_set::NodeSet;
 pub use output::{Channel, ConnectionEvent, Output, Transport};
 pub use parse::{

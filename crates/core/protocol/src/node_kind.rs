@@ -1,6 +1,8 @@
 //! Distinguishes built-in protocols from third-party implementations: *programs*, which are unmodified
 //! binaries, and *libraries*, which the simulator drives in a child process.
 
+use std::collections::BTreeMap;
+
 use crate::LIBRARY;
 
 /// The file extension of a recipe, which describes how to run an unmodified program as a node.
@@ -16,6 +18,15 @@ pub enum NodeKind {
     Program,
     /// A library that runs out of process, in virtual time.
     Library,
+}
+
+/// What a library's adapter or a program's recipe declares about itself.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ExternalDeclaration {
+    /// Whether the nodes are a key-value store, rather than a broadcast of independent events.
+    pub keeps_state: bool,
+    /// Its `[node]` keys, each with its default if that is known. A library that declares none accepts any.
+    pub settings: BTreeMap<String, Option<String>>,
 }
 
 impl NodeKind {

@@ -98,6 +98,9 @@ pub trait ExternalRuntime: Send + Sync {
     /// to `woken` and returns the time reached.
     fn run_until(&self, end: Time, woken: &mut Vec<NodeId>) -> Time;
 
+    /// The process group that hosts the nodes, while it is running.
+    fn process_group(&self) -> Option<i32>;
+
     /// Returns the failure that stopped the nodes, if any.
     fn failure(&self) -> Option<RuntimeFailure>;
 

@@ -96,6 +96,8 @@ impl<'a> Recorder<'a> {
         truth.deliveries.has_poor_links = scenario.has_poor_links();
         truth.zones = ZoneMap::from_scenario(scenario);
         truth.writes.measures_latency_from_issue = start.capabilities.measures_latency_from_issue;
+        truth.writes.tracks_keys = scenario.node.is_external_store();
+        truth.writes.expects_new_nodes = !scenario.is_stable();
         if scenario.workload.measured_nodes == MeasuredNodes::Healthy {
             truth.writes.ignored_nodes = truth.faults.all_targets();
         }
@@ -342,7 +344,10 @@ impl<'a> Recorder<'a> {
 
     fn record_leave(&mut self, node: NodeId, at: Time) {
         self.truth.keys.record_leave(node);
-        if self.scenario.node.capabilities.key_expiry.after_leave.is_some() {
+        // We don't know how long a library or program keeps a departed node's keys.
+        if self.scenario.node.capabilities.key_expiry.after_leave.is_some()
+            || self.scenario.node.is_external_store()
+        {
             self.truth.writes.record_leave(node, at);
             self.truth.bootstrap.record_leave(node);
             self.collectors.catch_up.expire(at, node);

@@ -65,6 +65,7 @@ pub(crate) struct Evidence {
     pub(crate) conflicting_decisions: SplitBrainCauses,
     /// The relative change in traffic when the warm-up began, unless it was steady.
     pub(crate) unsteady_change: Option<f64>,
+    pub(crate) preload_problem: Option<Problem>,
     /// Whether a library can give different results for the same seed.
     pub(crate) is_nondeterministic: bool,
     /// Set if the state of the nodes grew or shrank.
@@ -231,6 +232,9 @@ fn check_completeness(verdict: &mut Verdict, run: &Run, evidence: &Evidence) {
     }
     if measuring_began && evidence.booted < nodes {
         verdict.add(Problem::IncompleteBoot { booted: evidence.booted, nodes });
+    }
+    if let Some(problem) = &evidence.preload_problem {
+        verdict.add(problem.clone());
     }
     if evidence.lost > 0 {
         verdict.add(Problem::LostNodes { lost: evidence.lost, nodes });

@@ -23,6 +23,9 @@ pub const OVERHEAD_TYPES: [&str; 6] =
 /// The messages of external programs are opaque, so only their transport protocol is known.
 pub const PROGRAM_TYPES: [&str; 3] = ["udp", "tcp", "other-ip"];
 
+/// The cost of the code under test. A run has both only if its nodes have their own processes.
+pub const NODE_COSTS: [Metric; 2] = [CPU_PER_NODE, MEMORY_PER_NODE];
+
 /// A row of the [table](TABLE), narrowed to one statistic or message type if it has several.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Metric {

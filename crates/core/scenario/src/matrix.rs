@@ -145,8 +145,7 @@ impl ScenarioBuilder {
 
 fn has_key(protocol: &DeclaredProtocol, key: &str) -> bool {
     match keys::node_setting(key) {
-        // A library takes any key, but has none of our strategies.
-        Some(name) if key == SYNC => protocol.key(name).is_some(),
+        Some(_) if key == SYNC => protocol.has_sync_strategies(),
         Some(name) => protocol.accepts_key(name),
         // Programs have their own backend.
         None => key != "on" || protocol.kind != NodeKind::Program,

@@ -7,8 +7,8 @@ use std::{
 };
 
 use rumormill_protocol::{
-    AnySpec, ClusterShape, Declaration, NodeKind, NodeSetup, Preset, ProtocolCapabilities, SettingConflict,
-    Settings,
+    AnySpec, ClusterShape, Declaration, ExternalDeclaration, NodeKind, NodeSetup, Preset,
+    ProtocolCapabilities, SettingConflict, Settings,
     settings::{ResolvedSettings, Syntax, choice_schema},
 };
 use schemars::{JsonSchema, Schema, json_schema};
@@ -43,9 +43,10 @@ pub struct DeclaredProtocol {
     pub name: &'static str,
     /// The keys of `[node]`, in declaration order.
     pub keys: Arc<[ScenarioKey]>,
-    /// How the nodes are implemented. A library accepts arbitrary `[node]` keys and receives them as strings.
+    /// How the nodes are implemented.
     pub kind: NodeKind,
     declaration: Declaration,
+    external: ExternalDeclaration,
 }
 
 impl Protocols {
@@ -57,7 +58,13 @@ impl Protocols {
     /// Like [`add`](Self::add), for a type-erased protocol.
     pub fn insert(&mut self, spec: &dyn AnySpec) {
         let kind = if spec.command().is_some() { NodeKind::Library } else { NodeKind::Protocol };
-        self.declare(DeclaredProtocol::new(spec.name(), kind, spec.declaration()));
+        let protocol = DeclaredProtocol::new(spec.name(), kind, spec.declaration());
+        self.declare(DeclaredProtocol { external: spec.external_declaration(), ..protocol });
+    }
+
+    /// Registers what a program's recipe declares.
+    pub fn add_program(&mut self, recipe: &'static str, external: ExternalDeclaration) {
+        self.declare(DeclaredProtocol { name: recipe, external, ..PROGRAM.clone() });
     }
 
     fn declare(&mut self, protocol: DeclaredProtocol) {
@@ -80,10 +87,11 @@ impl Protocols {
     /// # Errors
     /// If there is no such protocol.
     pub fn find(&self, name: &str) -> Result<&DeclaredProtocol, ScenarioError> {
-        if NodeKind::from_name(name) == NodeKind::Program {
-            return Ok(&PROGRAM);
+        match self.iter().find(|protocol| protocol.name == name) {
+            Some(protocol) => Ok(protocol),
+            None if NodeKind::from_name(name) == NodeKind::Program => Ok(&PROGRAM),
+            None => Err(self.unknown_protocol_error(name)),
         }
-        self.iter().find(|protocol| protocol.name == name).ok_or_else(|| self.unknown_protocol_error(name))
     }
 
     fn unknown_protocol_error(&self, name: &str) -> ScenarioError {
@@ -132,20 +140,25 @@ impl Protocols {
     /// Looks up a `[node]` key in the first protocol that has it.
     pub(crate) fn key(&self, name: &str) -> Option<&ScenarioKey> {
         let declared = self.iter().find_map(|protocol| protocol.key(name));
-        declared.or_else(|| self.iter().any(|protocol| protocol.accepts_key(name)).then(|| &*LIBRARY_KEY))
+        declared.or_else(|| {
+            self.iter().any(|protocol| protocol.kind != NodeKind::Protocol).then(|| &*EXTERNAL_KEY)
+        })
     }
 
     /// Validates and normalizes a `[node]` value. Returns `None` if no protocol accepts it.
     pub(crate) fn normalize(&self, name: &str, value: &Value) -> Option<Value> {
         let mut owners = self.iter().filter(|protocol| protocol.key(name).is_some()).peekable();
-        if owners.peek().is_none() {
+        // `sync` always names one of our strategies.
+        let is_external =
+            name != "sync" && self.iter().any(|protocol| protocol.external.settings.contains_key(name));
+        if is_external || owners.peek().is_none() {
             return (!value.is_table() && !value.is_array()).then(|| value.clone());
         }
         owners.find_map(|protocol| protocol.normalize(name, value))
     }
 }
 
-/// An empty placeholder, because external programs are configured outside the scenario.
+/// An empty placeholder, because a program's settings come from its recipe.
 #[derive(Serialize, Deserialize, JsonSchema)]
 struct ProgramSettings {}
 
@@ -153,8 +166,8 @@ static PROGRAM: LazyLock<DeclaredProtocol> = LazyLock::new(|| {
     DeclaredProtocol::new("program", NodeKind::Program, Declaration::new::<ProgramSettings>())
 });
 
-/// Stands for the keys that a library accepts without declaring them.
-static LIBRARY_KEY: LazyLock<ScenarioKey> =
+/// Stands for the keys of libraries and programs, which have no types.
+static EXTERNAL_KEY: LazyLock<ScenarioKey> =
     LazyLock::new(|| ScenarioKey { takes: "a single value".to_owned(), ..ScenarioKey::default() });
 
 impl Settings for ProgramSettings {
@@ -172,7 +185,8 @@ impl Settings for ProgramSettings {
 
 impl DeclaredProtocol {
     fn new(name: &'static str, kind: NodeKind, declaration: Declaration) -> Self {
-        let protocol = Self { name, keys: Arc::default(), kind, declaration };
+        let protocol =
+            Self { name, keys: Arc::default(), kind, declaration, external: ExternalDeclaration::default() };
         Self { keys: keys::from_schema("node", protocol.schema().as_value()).into(), ..protocol }
     }
 
@@ -198,7 +212,17 @@ impl DeclaredProtocol {
 
     /// Whether the protocol declares a `[node]` key, or takes any.
     pub(crate) fn accepts_key(&self, name: &str) -> bool {
-        self.kind == NodeKind::Library || self.key(name).is_some()
+        self.kind == NodeKind::Library && self.external.settings.is_empty()
+            || self.key_names().any(|own| own == name)
+    }
+
+    pub(crate) fn key_names(&self) -> impl Iterator<Item = &str> {
+        self.keys.iter().map(ScenarioKey::name).chain(self.external.settings.keys().map(String::as_str))
+    }
+
+    /// Whether `node.sync` selects one of our strategies.
+    pub fn has_sync_strategies(&self) -> bool {
+        self.kind != NodeKind::Library && self.accepts_key("sync")
     }
 
     pub(crate) fn preset(&self, name: &Value) -> Option<&'static Preset> {
@@ -239,12 +263,18 @@ impl DeclaredProtocol {
 
         let preset = node.get(PRESET).and_then(|name| self.preset(name)).or(self.declaration.presets.first());
         let preset_values = preset.map_or("", |preset| preset.values).parse().expect("a preset is TOML");
-        let ResolvedSettings { typed, mut values, capabilities } =
+        let ResolvedSettings { typed, mut values, mut capabilities } =
             (self.declaration.resolve)(&own, preset_values).map_err(
                 |SettingConflict { setting, problem, fix }| {
                     ScenarioError::conflict(&format!("node.{setting}"), problem, fix)
                 },
             )?;
+
+        capabilities.writes_are_events &= !self.external.keeps_state;
+        for (name, default) in &self.external.settings {
+            let text = node.get(name).map(paths::unquoted).or_else(|| default.clone());
+            values.extend(text.map(|text| (name.clone(), text.into())));
+        }
 
         values.extend(preset.map(|preset| (PRESET.to_owned(), preset.name.into())));
         Ok(ProtocolSettings { typed, values, explicit: node.clone(), kind: self.kind, capabilities })
@@ -279,6 +309,16 @@ impl ProtocolSettings {
         self.typed.downcast_ref()
     }
 
+    /// The value that the scenario gives a key, as text.
+    pub fn explicit_text(&self, name: &str) -> Option<String> {
+        self.explicit.get(name).map(paths::unquoted)
+    }
+
+    /// Whether the nodes are a library or a program that keeps state.
+    pub fn is_external_store(&self) -> bool {
+        self.kind != NodeKind::Protocol && !self.capabilities.writes_are_events
+    }
+
     /// What the protocol needs to configure a node of this cluster.
     pub fn setup(&self, cluster: ClusterShape) -> NodeSetup {
         let texts = self.explicit.iter().map(|(name, value)| (name.clone(), paths::unquoted(value)));
@@ -295,7 +335,7 @@ impl Syntax for ProtocolSettings {
     }
 
     fn write(node: Self) -> Value {
-        // A library's settings aren't declared, so only the explicit ones are known.
+        // A library's defaults are unknown.
         Value::Table(if node.kind == NodeKind::Library { node.explicit } else { node.values })
     }
 

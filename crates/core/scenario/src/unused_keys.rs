@@ -75,8 +75,8 @@ fn is_ignored(
     behave_the_same: impl Fn(&ProtocolSettings, &ProtocolSettings) -> bool,
 ) -> bool {
     let Some(key) = protocol.key(name).filter(|_| name != PRESET) else {
-        // In a comparison, the key may belong to another protocol. A library gets every key without
-        // declaring any, so we can't tell which ones it reads.
+        // In a comparison, the key may belong to another protocol. We can't tell whether a library or a
+        // program reads a key that it accepts.
         return !protocol.accepts_key(name);
     };
 

@@ -141,6 +141,10 @@ impl ChildProcess {
         })
     }
 
+    pub(crate) fn process_group(&self) -> i32 {
+        self.child.id().cast_signed()
+    }
+
     /// Queues a line of input, to be written while [`Self::read_line`] waits for a response.
     pub(crate) fn queue_line(&mut self, line: Arguments<'_>) {
         // Writing to memory cannot fail.
@@ -258,7 +262,7 @@ impl ChildProcess {
 
     /// Kills the whole process group.
     fn terminate(&mut self) {
-        let group = self.child.id().cast_signed();
+        let group = self.process_group();
         if lock_groups().remove(&group) {
             debug!(pid = group, "killing library process");
             kill(group);

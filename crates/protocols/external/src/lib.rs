@@ -15,11 +15,11 @@ use std::{sync::Arc, time::Duration};
 
 pub use child::kill_all;
 use node::{LibraryConfig, LibraryNode};
-use process::ProcessPool;
+use process::Adapter;
 use rumormill_protocol::settings::Interval;
 use rumormill_protocol::{
-    AnySpec, Configs, Declaration, Footprint, LIBRARY, MakeNode, NodeSetup, PoolConfig, Protocol,
-    ProtocolCapabilities, Settings, Transport, Unsupported, make_nodes,
+    AnySpec, Configs, Declaration, ExternalDeclaration, Footprint, LIBRARY, MakeNode, NodeSetup, PoolConfig,
+    Protocol, ProtocolCapabilities, Settings, Transport, Unsupported, make_nodes,
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -52,18 +52,23 @@ impl Settings for LibrarySettings {
     }
 }
 
-/// Returns a protocol for each shell command, named `library`, `library-2` and so on.
+/// Returns a protocol for each shell command, named `library`, `library-2` and so on. Each command is started
+/// once to read its declarations.
+///
+/// With `reuses_processes`, runs start faster, but their CPU time and memory depend on earlier runs.
 ///
 /// Once `interrupted` returns `true`, a slow library is killed and the caller must stop the run. Commands
 /// are never stored in a scenario, so an untrusted result can't start a program.
-pub fn all(commands: &[String], interrupted: &InterruptCheck) -> Vec<Arc<dyn AnySpec>> {
+pub fn all(
+    commands: &[String],
+    reuses_processes: bool,
+    interrupted: &InterruptCheck,
+) -> Vec<Arc<dyn AnySpec>> {
     let mut libraries: Vec<Arc<dyn AnySpec>> = Vec::new();
     for (number, command) in (1..).zip(commands) {
         libraries.push(Arc::new(Library {
             name: if number == 1 { LIBRARY } else { format!("{LIBRARY}-{number}").leak() },
-            command: command.as_str().into(),
-            pool: ProcessPool::default(),
-            interrupted: Arc::clone(interrupted),
+            adapter: Adapter::probe(command, reuses_processes, interrupted).into(),
         }));
     }
     libraries
@@ -71,9 +76,7 @@ pub fn all(commands: &[String], interrupted: &InterruptCheck) -> Vec<Arc<dyn Any
 
 struct Library {
     name: &'static str,
-    command: Arc<str>,
-    pool: ProcessPool,
-    interrupted: InterruptCheck,
+    adapter: Arc<Adapter>,
 }
 
 impl AnySpec for Library {
@@ -90,7 +93,11 @@ impl AnySpec for Library {
     }
 
     fn command(&self) -> Option<&str> {
-        Some(&self.command)
+        Some(&self.adapter.command)
+    }
+
+    fn external_declaration(&self) -> ExternalDeclaration {
+        self.adapter.declaration.clone().unwrap_or_default()
     }
 
     fn limits(&self, setup: &NodeSetup) -> Result<PoolConfig, Unsupported> {
@@ -112,9 +119,6 @@ impl AnySpec for Library {
     }
 
     fn nodes(&self, setups: &Configs<NodeSetup>) -> MakeNode {
-        make_nodes::<LibraryNode>(setups.map(|setup| {
-            let nodes = setup.cluster.total_nodes;
-            LibraryConfig::new(&self.command, &self.pool, nodes, setup.texts.clone(), &self.interrupted)
-        }))
+        make_nodes::<LibraryNode>(setups.map(|setup| LibraryConfig::new(&self.adapter, setup)))
     }
 }

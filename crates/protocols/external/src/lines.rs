@@ -64,6 +64,10 @@ pub(crate) enum LibraryLine {
     ReportsLostWrites,
     /// The process can be reused for another cluster.
     Reusable,
+    /// The nodes are a key-value store.
+    KeepsState,
+    /// The `[node]` keys that the library reads.
+    Settings(Vec<String>),
     Node(NodeId, NodeOutput),
 }
 
@@ -77,6 +81,12 @@ pub(crate) fn parse(line: &str, nodes: usize) -> Option<LibraryLine> {
     }
     if kind == "reusable" {
         return Some(LibraryLine::Reusable);
+    }
+    if kind == "keeps" {
+        return (words.next()? == "state").then_some(LibraryLine::KeepsState);
+    }
+    if kind == "settings" {
+        return Some(LibraryLine::Settings(words.map(str::to_owned).collect()));
     }
     if kind == "reports" {
         return (words.next()? == "lost").then_some(LibraryLine::ReportsLostWrites);
@@ -134,12 +144,7 @@ fn node(words: &mut SplitAsciiWhitespace<'_>, nodes: usize) -> Option<NodeId> {
 }
 
 fn send(to: NodeId, transport: LineTransport, words: &mut SplitAsciiWhitespace<'_>) -> Option<NodeOutput> {
-    let name = match words.next()? {
-        // Existing adapters still use the former names of these categories.
-        "news" => MessageCategory::Updates.name(),
-        "meet" => MessageCategory::Hello.name(),
-        name => name,
-    };
+    let name = words.next()?;
     let category = MessageCategory::ALL
         .into_iter()
         .find(|category| category.name() == name)

@@ -8,14 +8,13 @@ use std::{
 use base64::{Engine, prelude::BASE64_STANDARD};
 use rumormill_protocol::{
     Channel, Command, ConnectionEvent, DecodeError, Dot, Event, ExternalRuntime, MessageSizes, NodeId,
-    Output, Protocol, RejectReason, RuntimeFailure, StartParams, Status, Time, Transport, UnreportedData,
-    View, Wire,
+    NodeSetup, Output, Protocol, RejectReason, RuntimeFailure, StartParams, Status, Time, Transport,
+    UnreportedData, View, Wire,
 };
 
 use crate::{
-    InterruptCheck,
     lines::{LineTransport, NodeOutput, ReportedStatus},
-    process::{LibraryProcess, ProcessPool},
+    process::{Adapter, LibraryProcess},
 };
 
 /// Width of the per-generation write counter. The bits above it hold the generation, which keeps dots
@@ -25,40 +24,26 @@ const COUNTER_BITS: u32 = 32;
 /// How to start the library. All nodes of a cluster share its process.
 #[derive(Clone)]
 pub(crate) struct LibraryConfig {
-    command: Arc<str>,
+    adapter: Arc<Adapter>,
     nodes: usize,
     settings: Vec<(String, String)>,
-    /// Polled while waiting for the library to respond.
-    interrupted: InterruptCheck,
-    pool: ProcessPool,
     process: Arc<OnceLock<Mutex<LibraryProcess>>>,
 }
 
 impl LibraryConfig {
-    pub(crate) fn new(
-        command: &Arc<str>,
-        pool: &ProcessPool,
-        nodes: usize,
-        settings: Vec<(String, String)>,
-        interrupted: &InterruptCheck,
-    ) -> Self {
-        let command = Arc::clone(command);
-        let pool = Arc::clone(pool);
-        let interrupted = Arc::clone(interrupted);
-        Self { command, nodes, settings, interrupted, pool, process: Arc::default() }
+    pub(crate) fn new(adapter: &Arc<Adapter>, setup: &NodeSetup) -> Self {
+        Self {
+            adapter: Arc::clone(adapter),
+            nodes: setup.cluster.total_nodes,
+            settings: setup.texts.clone(),
+            process: Arc::default(),
+        }
     }
 
     fn process(&self) -> MutexGuard<'_, LibraryProcess> {
-        let process = self.process.get_or_init(|| {
-            let interrupted = Arc::clone(&self.interrupted);
-            Mutex::new(LibraryProcess::start(
-                &self.command,
-                &self.pool,
-                self.nodes,
-                &self.settings,
-                interrupted,
-            ))
-        });
+        let process = self
+            .process
+            .get_or_init(|| LibraryProcess::start(&self.adapter, self.nodes, &self.settings).into());
         process.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -71,6 +56,10 @@ impl ExternalRuntime for LibraryConfig {
         }
         ready_nodes.append(&mut process.ready_nodes);
         process.now
+    }
+
+    fn process_group(&self) -> Option<i32> {
+        self.process().process_group()
     }
 
     fn failure(&self) -> Option<RuntimeFailure> {
@@ -260,7 +249,8 @@ impl Protocol for LibraryNode {
                     self.events.push_back(Event::Corrupted(dot));
                 }
                 if is_ordered {
-                    self.applied.insert(writer, count);
+                    let version = self.applied.entry(writer).or_default();
+                    *version = count.max(*version);
                 }
                 Output::Event(if is_ordered { Event::Applied(dot) } else { Event::Received(dot) })
             }

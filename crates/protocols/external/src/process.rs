@@ -6,10 +6,12 @@ use std::{
     collections::VecDeque,
     fmt::Arguments,
     mem,
-    sync::{Arc, Mutex, PoisonError},
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
-use rumormill_protocol::{NodeId, RuntimeFailure, RuntimeFailureKind, Time, UnreportedData};
+use rumormill_protocol::{
+    ExternalDeclaration, NodeId, RuntimeFailure, RuntimeFailureKind, Time, UnreportedData,
+};
 use tracing::debug;
 
 use crate::{
@@ -36,14 +38,52 @@ pub(crate) struct LibraryCapabilities {
     pub(crate) reports_lost_writes: bool,
     /// Whether the process can be reused for another cluster.
     is_reusable: bool,
+    declaration: ExternalDeclaration,
 }
 
-/// A pool of reusable processes whose runs have finished.
-pub(crate) type ProcessPool = Arc<Mutex<Vec<(ChildProcess, LibraryCapabilities)>>>;
+/// A library's adapter, which all of its runs share.
+pub(crate) struct Adapter {
+    pub(crate) command: String,
+    /// `None` only while we ask for it.
+    pub(crate) declaration: Option<ExternalDeclaration>,
+    /// Polled while waiting for the library to respond.
+    interrupted: InterruptCheck,
+    /// The reusable processes whose runs have finished, or `None` if each run gets its own.
+    pool: Option<Mutex<Vec<(ChildProcess, LibraryCapabilities)>>>,
+}
+
+impl Adapter {
+    /// Reads the adapter's declarations from a run without nodes, because they shape the scenario. If that
+    /// fails, the first real run reports why.
+    pub(crate) fn probe(command: &str, reuses_processes: bool, interrupted: &InterruptCheck) -> Self {
+        let mut process = LibraryProcess::start(&Self::new(command, interrupted).into(), 1, &[]);
+        process.run(Time::ZERO);
+        // This also ends the thread that reads its stderr, which would keep us from entering a sandbox.
+        process.child.take().map(ChildProcess::finish);
+
+        Self {
+            declaration: Some(mem::take(&mut process.capabilities.declaration)),
+            pool: reuses_processes.then(Mutex::default),
+            ..Self::new(command, interrupted)
+        }
+    }
+
+    fn new(command: &str, interrupted: &InterruptCheck) -> Self {
+        Self {
+            command: command.to_owned(),
+            declaration: None,
+            interrupted: Arc::clone(interrupted),
+            pool: None,
+        }
+    }
+
+    fn pool(&self) -> Option<MutexGuard<'_, Vec<(ChildProcess, LibraryCapabilities)>>> {
+        Some(self.pool.as_ref()?.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+}
 
 pub(crate) struct LibraryProcess {
-    command: Arc<str>,
-    pool: ProcessPool,
+    adapter: Arc<Adapter>,
     /// `None` if the process failed to start or has been stopped.
     child: Option<ChildProcess>,
     nodes: usize,
@@ -63,28 +103,24 @@ pub(crate) struct LibraryProcess {
 
 impl LibraryProcess {
     /// Spawns the command or reuses an idle process, then sends it the cluster size and settings.
-    pub(crate) fn start(
-        command: &Arc<str>,
-        pool: &ProcessPool,
-        nodes: usize,
-        settings: &[(String, String)],
-        interrupted: InterruptCheck,
-    ) -> Self {
+    pub(crate) fn start(adapter: &Arc<Adapter>, nodes: usize, settings: &[(String, String)]) -> Self {
+        let command = &adapter.command;
         let mut capabilities = LibraryCapabilities {
             unreported: vec![UnreportedData::MessageDetails],
             reports_lost_writes: false,
             is_reusable: false,
+            declaration: ExternalDeclaration::default(),
         };
         let mut failure = None;
 
-        let pooled = pool.lock().unwrap_or_else(PoisonError::into_inner).pop();
+        let pooled = adapter.pool().and_then(|mut pool| pool.pop());
         let child = match pooled {
             Some((child, declared)) => {
                 debug!(nodes, "reusing idle library process");
                 capabilities = declared;
                 Some(child)
             }
-            None => match ChildProcess::start(command, interrupted) {
+            None => match ChildProcess::start(command, Arc::clone(&adapter.interrupted)) {
                 Ok(child) => Some(child),
                 Err(error) => {
                     let message = format!("failed to start library `{command}`: {error}");
@@ -96,8 +132,7 @@ impl LibraryProcess {
         };
 
         let mut process = Self {
-            command: Arc::clone(command),
-            pool: Arc::clone(pool),
+            adapter: Arc::clone(adapter),
             child,
             nodes,
             now: Time::ZERO,
@@ -116,6 +151,10 @@ impl LibraryProcess {
             process.send_line(format_args!("set {name} {value}"));
         }
         process
+    }
+
+    pub(crate) fn process_group(&self) -> Option<i32> {
+        self.child.as_ref().map(ChildProcess::process_group)
     }
 
     pub(crate) fn send_line(&mut self, line: Arguments<'_>) {
@@ -156,6 +195,10 @@ impl LibraryProcess {
                 Some(LibraryLine::NotReported(unreported)) => self.capabilities.unreported.push(unreported),
                 Some(LibraryLine::ReportsLostWrites) => self.capabilities.reports_lost_writes = true,
                 Some(LibraryLine::Reusable) => self.capabilities.is_reusable = true,
+                Some(LibraryLine::KeepsState) => self.capabilities.declaration.keeps_state = true,
+                Some(LibraryLine::Settings(names)) => {
+                    self.capabilities.declaration.settings.extend(names.into_iter().map(|name| (name, None)));
+                }
                 Some(LibraryLine::Node(me, output)) => {
                     self.outputs[me.index()].push_back(output);
                     if self.ready_nodes.last() != Some(&me) {
@@ -180,6 +223,11 @@ impl LibraryProcess {
             }
         }
 
+        if self.adapter.declaration.as_ref().is_some_and(|probed| *probed != self.capabilities.declaration) {
+            let why = "must declare `keeps state` and `settings` at startup, and alike in every run";
+            return self.fail(RuntimeFailureKind::Unusable, why);
+        }
+
         self.stalled_responses =
             if had_input || self.now > started_at { 0 } else { self.stalled_responses + 1 };
         if self.stalled_responses > STALLED_RESPONSES_MAX + STALLED_RESPONSES_PER_NODE * self.nodes {
@@ -197,7 +245,7 @@ impl LibraryProcess {
         let ExitReport { status, last_lines } =
             self.child.take().map(ChildProcess::finish).unwrap_or_default();
 
-        let mut message = format!("library `{}` {why}", self.command);
+        let mut message = format!("library `{}` {why}", self.adapter.command);
         if let (RuntimeFailureKind::Crash(exit_status), Some(status)) = (&mut kind, status) {
             message += &format!(" ({status})");
             *exit_status = Some(status);
@@ -217,8 +265,8 @@ impl Drop for LibraryProcess {
     fn drop(&mut self) {
         if let Some(child) = self.child.take()
             && self.capabilities.is_reusable
+            && let Some(mut pool) = self.adapter.pool()
         {
-            let mut pool = self.pool.lock().unwrap_or_else(PoisonError::into_inner);
             pool.push((child, self.capabilities.clone()));
         }
     }
@@ -230,11 +278,15 @@ mod tests {
 
     use super::*;
 
+    fn sleeper(is_interrupted: bool) -> LibraryProcess {
+        let interrupted: InterruptCheck = Arc::new(move || is_interrupted);
+        LibraryProcess::start(&Adapter::new("sleep 1000", &interrupted).into(), 1, &[])
+    }
+
     /// The input is larger than the 64 KiB pipe buffer.
     #[test]
     fn a_process_that_never_reads_times_out() {
-        let mut process =
-            LibraryProcess::start(&"sleep 1000".into(), &ProcessPool::default(), 1, &[], Arc::new(|| false));
+        let mut process = sleeper(false);
         process.child.as_mut().expect("the process started").response_timeout = Duration::from_millis(200);
         process.send_line(format_args!("{}", "x".repeat(1 << 20)));
         process.run(Time(1));
@@ -246,8 +298,7 @@ mod tests {
 
     #[test]
     fn an_interruption_ends_the_wait_without_a_failure() {
-        let mut process =
-            LibraryProcess::start(&"sleep 1000".into(), &ProcessPool::default(), 1, &[], Arc::new(|| true));
+        let mut process = sleeper(true);
         process.run(Time(1));
         assert!(process.child.is_none());
         assert!(process.failure.is_none());

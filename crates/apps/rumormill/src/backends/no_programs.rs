@@ -1,6 +1,7 @@
 //! Stub of the `programs` backend for builds that don't include it, such as on macOS.
 
 use rumormill_harness::{Error, Variant};
+use rumormill_protocol::ExternalDeclaration;
 use rumormill_scenario::Scenario;
 
 pub(crate) const fn serve_as_init() -> bool {
@@ -16,6 +17,10 @@ pub(crate) fn variant(_: &Scenario) -> Result<Variant, Error> {
 }
 
 pub(crate) fn carries_json(_: &str) -> Result<bool, Error> {
+    Err(rejection())
+}
+
+pub(crate) fn declaration(_: &str) -> Result<ExternalDeclaration, Error> {
     Err(rejection())
 }
 

@@ -6,7 +6,7 @@ use rumormill_harness::Error;
 use rumormill_programs::{ProgramError, Recipe};
 
 pub(crate) use check::check;
-pub(crate) use rumormill_programs::{carries_json, protocol, serve_as_init, variant};
+pub(crate) use rumormill_programs::{carries_json, declaration, protocol, serve_as_init, variant};
 
 /// Re-executes this process in a sandbox. Returns the child's exit code in the parent, and `None` inside the
 /// sandbox.

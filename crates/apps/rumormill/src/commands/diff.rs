@@ -14,7 +14,9 @@ use rumormill_report::{
     export::{self, markdown},
     histogram_files, summary_files,
 };
-use rumormill_results::{Better, LoadResult, Metric, MetricGroup, Report, Status, Summary, check_selector};
+use rumormill_results::{
+    Better, LoadResult, Metric, MetricGroup, Report, Status, Summary, check_selector, metric::NODE_COSTS,
+};
 use rumormill_sweep::files::{
     OverwritePolicy, RunDirectory, result::load_recording, save::save_summary, summary,
 };
@@ -22,6 +24,7 @@ use serde::Serialize;
 use serde_json::json;
 
 use crate::{
+    cases::unmeasured_cost,
     exit_code::{CHECK_FAILED, NOT_COMPARABLE, NOT_VALID, SUCCESS},
     invocation,
     options::{metrics, thresholds},
@@ -156,6 +159,12 @@ fn compare_runs(args: &DiffArgs, min_effect: Option<f64>, registry: &Registry) -
             compared_point.variant_names().map(|name| (&compared_point.point, name))
         });
         check_selector(threshold, threshold.selector(), rows).map_err(Error::input)?;
+
+        let metric = threshold.metric();
+        let mut runs = comparison.sides.old.iter().chain(&comparison.sides.new).flat_map(|point| &point.runs);
+        if NODE_COSTS.contains(&metric) && !runs.any(|run| run.metrics.has(metric)) {
+            return Err(unmeasured_cost(threshold, "these results"));
+        }
     }
 
     let report = comparison.report(invocation::current());

@@ -11,7 +11,7 @@ use rumormill_harness::{Error, Registry};
 use rumormill_input::{read_trace, read_values};
 use rumormill_node::SyncStrategy;
 use rumormill_protocol::parse_bytes_per_second;
-use rumormill_scenario::{RUMORMILL, ScenarioBuilder, presets};
+use rumormill_scenario::{DeclaredProtocol, RUMORMILL, ScenarioBuilder, presets};
 use rumormill_sweep::files::{read_scenario, read_text, read_text_inside, result::SCENARIO};
 
 use super::{lists, values::time};
@@ -207,7 +207,11 @@ impl ScenarioOptions {
             return Ok(());
         }
         let protocols = builder.protocol_names();
-        if protocols.iter().all(|name| name != RUMORMILL) {
+        if !protocols
+            .iter()
+            .flat_map(|name| builder.protocols().find(name))
+            .any(DeclaredProtocol::has_sync_strategies)
+        {
             return Err(Error::input(format!("`--sync` doesn't apply to the `{}` protocol", protocols[0]))
                 .hint(format!("remove `--sync`, or use `--protocol {RUMORMILL}`")));
         }

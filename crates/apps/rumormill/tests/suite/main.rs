@@ -44,6 +44,7 @@ mod report;
 mod saved_results;
 mod scenarios;
 mod standalone;
+mod stores;
 mod summary;
 mod support;
 mod sweep;

@@ -15,7 +15,7 @@ use serde_json::Value;
 
 use crate::{
     process::{ChildGuard, clean_command},
-    support::{BINARY, codes, result, run_directory},
+    support::{BINARY, codes, number, result, run_directory},
 };
 
 /// Runs a scenario in a directory and returns its variant.
@@ -233,4 +233,17 @@ fn a_killed_run_leaves_no_processes_and_the_next_one_removes_its_files() {
 
     begin("ended").wait().expect("the process was spawned");
     assert_eq!((count(&mark), left()), (0, 0), "the run has ended");
+}
+
+#[test]
+#[ignore = "requires privileges and extra packages; run by .ci/run"]
+fn standalone_nodes_send_as_much_as_simulated_ones() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let options = "--sync full --nodes 4 --duration 6s --runs 1 --values random --set phases.crash_rounds=0";
+    let [real, simulated] = ["--program rumormill-node", "--on sim"]
+        .map(|nodes| measure(dir.path(), &format!("{options} {nodes}"))["metrics"].take());
+
+    assert!((0.85..1.15).contains(&(number(&real["bandwidth"]) / number(&simulated["bandwidth"]))), "{real}");
+    assert!(number(&real["writes"]) > 0.0 && number(&real["undelivered"]) == 0.0, "{real}");
+    assert!(number(&real["cpu-per-node"]) > 0.0 && number(&real["memory-per-node"]) > 1e6, "{real}");
 }

@@ -79,6 +79,7 @@ pub(super) fn merge(reports: &[(String, MachineUsage)]) -> MachineUsage {
                 wall_seconds: others.wall_seconds.max(all.wall_seconds),
                 cpu_seconds: others.cpu_seconds + all.cpu_seconds,
                 nodes_cpu_seconds: nodes_cpu_seconds([&others, &all]),
+                nodes_rss_bytes: None,
                 machine_busy_fraction: max_of_options(
                     others.machine_busy_fraction,
                     all.machine_busy_fraction,
@@ -114,6 +115,7 @@ fn merge_machine_usage(reports: &[&MachineUsage]) -> MachineUsage {
         wall_seconds: reports.iter().map(|report| report.wall_seconds).fold(0.0, f64::max),
         cpu_seconds: reports.iter().map(|report| report.cpu_seconds).sum(),
         nodes_cpu_seconds: nodes_cpu_seconds(reports.iter().copied()),
+        nodes_rss_bytes: None,
         machine_busy_fraction: busy,
         other_cpu_fraction: busy.map(|busy| (busy - own).max(0.0)),
         swapped_in_pages: reports.iter().filter_map(|report| report.swapped_in_pages).max(),

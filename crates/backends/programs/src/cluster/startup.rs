@@ -22,7 +22,6 @@ use super::{Matches, ProgramCluster};
 use crate::{
     host::VirtualHost,
     log::{LogLine, LogReader},
-    machine::CpuTicks,
     node::{ProgramNode, RunContext},
     process::ProcessGroups,
     spec::{ProgramClusterSpec, UnexpectedExits},
@@ -102,7 +101,7 @@ impl ProgramCluster {
             reaped_at: epoch,
             has_booted: false,
             unexpected_exits: UnexpectedExits::default(),
-            ticks_at_start: CpuTicks::default(),
+            meter: None,
             memory_at_start_bytes: Resources::current().memory_available_bytes,
             watchdog,
         })

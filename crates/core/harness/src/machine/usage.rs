@@ -122,6 +122,7 @@ impl Reading {
             wall_seconds: wall.as_secs_f64(),
             cpu_seconds,
             nodes_cpu_seconds: None,
+            nodes_rss_bytes: None,
             machine_busy_fraction: fractions.map(|(busy, _)| busy.max(granted_fraction)),
             other_cpu_fraction: fractions.map(|(_, other)| other),
             swapped_in_pages: self.swapped_in.zip(now.swapped_in).map(|(then, now)| now.saturating_sub(then)),

@@ -32,10 +32,14 @@ pub(crate) fn entries(scenario: &Scenario, writer: NodeId) -> Vec<Entry> {
     }
     let source = ValueSource::new(scenario);
     if let Some(trace) = scenario.traced_workload() {
-        pairs.extend(trace.initial_state(writer).iter().map(|(key, value)| match value {
-            TraceValue::Recorded(value) => (key.clone(), value.clone()),
-            TraceValue::Generated { bytes } => (key.clone(), source.value(first, &mut random, *bytes)),
-        }));
+        for (number, (name, value)) in (0..).zip(trace.initial_state(writer)) {
+            // Like the replay, hide the trace's keys from other people's code.
+            let name = if scenario.node.is_external_store() { key(number) } else { name.clone() };
+            pairs.push(match value {
+                TraceValue::Recorded(value) => (name, value.clone()),
+                TraceValue::Generated { bytes } => (name, source.value(first, &mut random, *bytes)),
+            });
+        }
     } else {
         for number in 0..cluster.keys_per_node as u32 {
             pairs.push((

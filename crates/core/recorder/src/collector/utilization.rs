@@ -40,7 +40,14 @@ pub(super) fn finish(end: &End<'_>, run: &mut Run) {
 
     let node_seconds: f64 = traffic.live_seconds.iter().sum();
     run.metrics.set_optional(metric::CPU_PER_NODE, end.usage.nodes_cpu_seconds.map(|cpu| cpu / node_seconds));
-    run.metrics.set(metric::HARNESS_CPU, end.usage.cpu_seconds);
+    let live_nodes = traffic.after.snapshot.nodes.iter().filter(|node| !node.crashed).count().max(1);
+    run.metrics.set_optional(
+        metric::MEMORY_PER_NODE,
+        end.usage.nodes_rss_bytes.map(|bytes| bytes / live_nodes as u64),
+    );
+
+    let external_seconds = end.usage.nodes_rss_bytes.and(end.usage.nodes_cpu_seconds).unwrap_or(0.0);
+    run.metrics.set(metric::HARNESS_CPU, end.usage.cpu_seconds - external_seconds);
     run.metrics.set_optional(metric::HARNESS_MEMORY, end.usage.peak_rss_bytes);
     run.set_distribution(metric::LAG, traffic.after.snapshot.lag.since(&traffic.before.snapshot.lag));
 }

@@ -1,6 +1,7 @@
 //! How a cluster formed.
 
 use rumormill_protocol::ProtocolCapabilities;
+use rumormill_results::Problem;
 
 /// Cluster startup, before the warm-up.
 #[derive(Clone, Debug, Default)]
@@ -13,6 +14,8 @@ pub struct BootResult {
     pub seconds: f64,
     /// The mean bytes that a node sent.
     pub wire_bytes_per_node: f64,
+    /// Set if the initial state of a library or program didn't reach all nodes.
+    pub preload_problem: Option<Problem>,
     /// The relative change in traffic between the last two windows, unless the traffic became steady.
     pub unsteady_change: Option<f64>,
 }

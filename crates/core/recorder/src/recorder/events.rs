@@ -143,6 +143,10 @@ impl Recorder<'_> {
         self.recent.record_arrivals(dot, arrivals, has_earlier);
         self.observe(last_at, Observation::Applied { dot, arrivals });
         if !has_earlier {
+            if self.truth.writes.tracks_keys {
+                self.recent.record_overwrite(dot, arrivals, &self.truth);
+                self.truth.bootstrap.ignore_initial_writes();
+            }
             self.collectors.catch_up.disable();
             return self.truth.writes.mark_unordered();
         }

@@ -69,6 +69,7 @@ impl Recorder<'_> {
                 skewed: false,
                 ..split_causes(began, &run.details, Duration::MAX)
             },
+            preload_problem: outcome.boot.preload_problem.clone(),
             unsteady_change: outcome.boot.unsteady_change,
             is_nondeterministic: outcome.capabilities.unreported.contains(&UnreportedData::Hashes),
             state_drift: drift::of_state(traffic, &self.truth, run.metrics.count(metric::WRITES)),

@@ -157,6 +157,20 @@ impl RecentWrites {
         }
     }
 
+    /// Completes the writer's earlier writes to the same key.
+    pub(super) fn record_overwrite(&mut self, dot: Dot, arrivals: &[(NodeId, Time)], truth: &GroundTruth) {
+        let Some(key) = truth.writes.key(dot) else { return };
+        for write in
+            self.in_flight[dot.writer.index()].iter_mut().take_while(|write| write.counter < dot.counter)
+        {
+            if write.missing_count > 0 && truth.writes.key(Dot { counter: write.counter, ..dot }) == Some(key)
+            {
+                write.remove(arrivals);
+                write.complete(&mut self.stats.convergence);
+            }
+        }
+    }
+
     pub(super) fn record_caught_up(&mut self, node: NodeId, truth: &GroundTruth) {
         if !truth.writes.ignored_nodes.contains(node) {
             self.receivers.insert(node);

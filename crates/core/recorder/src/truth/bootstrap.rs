@@ -65,6 +65,14 @@ impl Bootstrap {
         self.owners.remove(writer);
     }
 
+    /// Stops waiting for the initial writes, whose arrival unordered deliveries can't establish.
+    pub(crate) fn ignore_initial_writes(&mut self) {
+        self.owners = NodeSet::default();
+        for missing_data in self.lagging_nodes.values_mut() {
+            missing_data.missing_writers = 0;
+        }
+    }
+
     pub(crate) fn is_lagging(&self, node: NodeId) -> bool {
         self.lagging_nodes.contains_key(&node)
     }

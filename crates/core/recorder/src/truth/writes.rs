@@ -57,6 +57,11 @@ pub(crate) struct Writes {
     pub(crate) measures_latency_from_issue: bool,
     /// Whether the protocol spreads each write separately, so that a node can lack earlier writes.
     is_unordered: bool,
+    /// Whether unordered writes go to a key-value store. Each then settles its writer's earlier writes to the
+    /// same key, and must also reach the nodes that start later.
+    pub(crate) tracks_keys: bool,
+    /// Whether nodes may join or restart.
+    pub(crate) expects_new_nodes: bool,
     /// Nodes that are ignored both as writers and as receivers.
     pub(crate) ignored_nodes: NodeSet,
     /// Whether the final inspection took place. It does not if the run is interrupted.
@@ -81,6 +86,8 @@ pub(crate) struct WriteRequest {
 struct OpenWrite {
     request_number: u64,
     scheduled_at: Option<Time>,
+    /// Only set with [`Writes::tracks_keys`].
+    key: Option<Key>,
     /// The time of the next write to the same key.
     replaced_at: Option<Time>,
     /// Number of nodes that applied it.
@@ -131,6 +138,8 @@ impl Writes {
             unissued: 0,
             measures_latency_from_issue: false,
             is_unordered: false,
+            tracks_keys: false,
+            expects_new_nodes: false,
             ignored_nodes: NodeSet::default(),
             is_inspected: false,
         }
@@ -196,6 +205,9 @@ impl Writes {
 
         let write = self.open.entry(dot).or_default();
         write.request_number = number;
+        if self.tracks_keys {
+            write.key = request.as_ref().map(|request| request.key.clone());
+        }
         write.scheduled_at =
             request.as_ref().map(|request| if self.measures_latency_from_issue { at } else { request.at });
         request
@@ -205,6 +217,11 @@ impl Writes {
     pub(crate) fn request(&self, dot: Dot) -> Option<(u64, Time)> {
         let write = self.open.get(&dot)?;
         write.scheduled_at.map(|scheduled| (write.request_number, scheduled))
+    }
+
+    /// The key of an open write, if keys are tracked.
+    pub(crate) fn key(&self, dot: Dot) -> Option<&Key> {
+        self.open.get(&dot)?.key.as_ref()
     }
 
     /// The number of nodes that have applied an open write.
@@ -459,12 +476,19 @@ impl Writes {
         let mut writer = None;
         // The writer's earliest generation in which a visited write reached another node.
         let mut delivered_generation = None;
+        // Both of the above for the next write to each key, if writes are unordered.
+        let mut by_key = BTreeMap::new();
 
         let writes = self.open.iter().rev().filter(|(dot, _)| is_selected(dot.writer));
         for (&dot, write) in writes.filter(|(_, write)| write.scheduled_at.is_none_or(|at| at >= start)) {
             if writer.replace(dot.writer) != Some(dot.writer) || self.is_unordered {
                 received_at.fill(None);
                 delivered_generation = None;
+            }
+
+            let key = if self.is_unordered { write.key.as_ref().map(|key| (dot.writer, key)) } else { None };
+            if let Some(overwrite) = key.and_then(|key| by_key.remove(&key)) {
+                (received_at, delivered_generation) = overwrite;
             }
 
             let generation = write.scheduled_at.and_then(|at| receivers.index(dot.writer, at));
@@ -483,6 +507,10 @@ impl Writes {
                 let Some(index) = receivers.index(node, at) else { continue };
                 received_at[index] = Some(received_at[index].map_or(at, |first: Time| first.min(at)));
                 reported[index] = true;
+            }
+
+            if let Some(key) = key {
+                by_key.insert(key, (received_at.clone(), delivered_generation));
             }
 
             let Some(scheduled) = write.scheduled_at.filter(|&at| at < self.counted_period.end) else {

@@ -258,7 +258,7 @@ fn fitting_by_cpu(nodes: u64, usage: &MachineUsage) -> Option<u64> {
 
 /// Estimates how many nodes fit into memory, if memory use grows with the number of nodes.
 fn fitting_by_memory(nodes: u64, usage: &MachineUsage) -> Option<u64> {
-    let used_bytes = usage.peak_rss_bytes? as f64;
+    let used_bytes = (usage.peak_rss_bytes? + usage.nodes_rss_bytes.unwrap_or(0)) as f64;
     let free_bytes = usage.memory_available_bytes? as f64;
     let fraction = MEMORY_FITTING_FRACTION * (used_bytes + free_bytes) / used_bytes;
     (fraction < 1.0).then(|| rounded_down(nodes as f64 * fraction))

@@ -34,6 +34,7 @@ fn healthy_run() -> (Run, Evidence) {
         memory_stalled_fraction: Some(0.0),
         memory_available_bytes: Some(1 << 30),
         peak_rss_bytes: Some(1 << 28),
+        nodes_rss_bytes: None,
         cpu_quota: None,
     };
 

@@ -54,6 +54,10 @@ pub(super) fn extras(rows: &[&Row]) -> Vec<(Metric, [&'static str; 2])> {
         }
     }
 
+    if rows.iter().all(|row| metric::NODE_COSTS.into_iter().all(|cost| row.metrics.has(cost))) {
+        shown.extend(metric::NODE_COSTS.into_iter().zip([["CPU per", "node per s"], ["memory", "per node"]]));
+    }
+
     // A warm boot has a boot time too, but it says nothing about the protocol.
     if rows
         .iter()

@@ -242,8 +242,10 @@ metrics! {
     }
 
     Machine, Facts {
-        /// CPU time per real node per second
+        /// CPU time per node per second
         CPU_PER_NODE = "cpu-per-node", Seconds, Scalar, Lower, Mean, Listed;
+        /// Resident memory per node
+        MEMORY_PER_NODE = "memory-per-node", Bytes, Scalar, Lower, Mean, Listed;
         /// Scheduler lag
         LAG = "lag", Seconds, Distribution, Lower, Merged, Detail;
         /// CPU time of the harness

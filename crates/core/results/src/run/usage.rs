@@ -12,9 +12,12 @@ pub struct MachineUsage {
     pub wall_seconds: f64,
     /// CPU time of this run, user and system, over all its threads.
     pub cpu_seconds: f64,
-    /// CPU time used by real nodes, excluding the coordinator and waits at the stepped clock's barrier.
+    /// CPU time used by real nodes or a library, excluding the coordinator and waits at the stepped clock's barrier.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub nodes_cpu_seconds: Option<f64>,
+    /// Total resident memory of the programs or the library at the end of the phase.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub nodes_rss_bytes: Option<u64>,
     /// CPU use of all processes on these cores. Absent if it cannot be read.
     pub machine_busy_fraction: Option<f64>,
     /// CPU use of other processes on these cores.

@@ -37,6 +37,8 @@ pub enum Problem {
     NothingMeasured,
     /// Only `booted` nodes knew all members when the measured phase began.
     IncompleteBoot { booted: u64, nodes: u64 },
+    /// Only `spread` of a library's or program's `total` initial values reached all nodes.
+    IncompleteState { spread: u64, total: u64 },
     /// Nodes exited unexpectedly.
     LostNodes { lost: u64, nodes: u64 },
     /// A node's process exited unexpectedly. `exit` is its exit code or signal, and `log` is the tail of its
@@ -215,6 +217,7 @@ impl Problem {
             | Self::ShortWarmUp { .. }
             | Self::ColdDetector { .. }
             | Self::FirstContacts { .. } => "short-warm-up",
+            Self::IncompleteState { .. } => "incomplete-state",
             Self::UnsteadyTraffic { .. } => "unsteady-traffic",
             Self::LostNodes { .. } | Self::ProgramEnded { .. } => "node-exited",
             Self::NoWriteIssued { .. } | Self::RejectedWrites { .. } => "rejected-writes",
@@ -271,6 +274,7 @@ impl Problem {
             | Self::RunFailed
             | Self::NothingMeasured
             | Self::IncompleteBoot { .. }
+            | Self::IncompleteState { .. }
             | Self::LostNodes { .. }
             | Self::LostHost { .. }
             | Self::ProgramEnded { .. }

@@ -1,7 +1,7 @@
 //! Turns the merged layers into a [`Scenario`], filling in the defaults that depend on other keys.
 
 use crate::{
-    Clock, Fault, Scenario, ScenarioBuilder, ScenarioError, ScenarioKey, Trace, protocols::PRESET, rules,
+    Clock, Fault, Scenario, ScenarioBuilder, ScenarioError, Trace, protocols::PRESET, rules,
     settings::network::SIMULATED_LATENCY, workload::rate,
 };
 
@@ -82,7 +82,7 @@ impl ScenarioBuilder {
 
             if let Some(name) = table.keys().find(|name| protocols.iter().all(|own| !own.accepts_key(name))) {
                 let problem = format!("is not supported by {}", names.join(" or "));
-                let hint = match &Vec::from_iter(protocols[0].keys.iter().map(ScenarioKey::name))[..] {
+                let hint = match &Vec::from_iter(protocols[0].key_names())[..] {
                     [] => "remove it".to_owned(),
                     known => format!("remove it, or use one of: {}", known.join(", ")),
                 };

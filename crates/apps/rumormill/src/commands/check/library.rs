@@ -19,19 +19,25 @@ const LONG_RESTART_NODE: u32 = 3;
 /// The node that is down for 1 s. The others may not notice that it was down.
 const SHORT_RESTART_NODE: u32 = 2;
 
-/// The test scenario: one write, one crash and two restarts.
-const SETTINGS: [&str; 7] = [
-    "name=library-check",
-    "on=sim",
-    "cluster.nodes=5",
+const CLUSTER: [&str; 4] = ["name=library-check", "on=sim", "cluster.nodes=5", "workload.values=random"];
+
+/// One write, one crash and two restarts.
+const WRITE_AND_FAULTS: [&str; 3] = [
     "phases.measure=3m",
-    "workload.values=random",
     r#"write=[{at = "1s", node = 0}]"#,
     concat!(
         r#"fault=[{at = "10s", kind = "crash", nodes = [4]}, "#,
         r#"{at = "60s", kind = "restart", nodes = [3], for = "20s"}, "#,
         r#"{at = "120s", kind = "restart", nodes = [2], for = "1s"}]"#
     ),
+];
+
+/// A key that is overwritten before its first value can spread.
+const OVERWRITE: [&str; 4] = [
+    "cluster.keys_per_node=1",
+    "phases.measure=10s",
+    r#"write=[{at = "1s", node = 0, count = 2}]"#,
+    "phases.crash_rounds=0",
 ];
 
 /// The outcome of one conformance check.
@@ -53,19 +59,31 @@ impl CheckStep {
 
 /// Prints a line for each step. Returns exit code 1 if one of them fails.
 pub(super) fn check(command: &str, json: bool, registry: &Registry) -> Result<u8, Error> {
-    let mut builder = registry.builder();
-    builder.set(&format!("protocol={LIBRARY}"))?;
-    for setting in SETTINGS {
-        builder.set(setting)?;
-    }
-    let variant = rumormill_sim::build_variant(builder.finish()?, registry)?;
+    let variant = build_variant(&WRITE_AND_FAULTS, registry)?;
 
     // Run twice with the same seed to check determinism.
     let mut monitor = Monitor::open(true)?;
     let first = simulate(&variant, registry, &mut monitor)?;
     let second = simulate(&variant, registry, &mut monitor)?;
 
-    let steps = steps(command, &first, &second);
+    let mut steps = steps(command, &first, &second);
+    let keeps_state = variant.scenario.node.is_external_store();
+    if keeps_state {
+        let code = Problem::IncompleteState { spread: 0, total: 0 }.code();
+        let has_state = first.verdict.warnings.iter().all(|warning| warning.code != code);
+        steps.push(CheckStep::new(has_state, "the initial state reaches all nodes"));
+    }
+    if first.reports_writes() {
+        let overwrite = simulate(&build_variant(&OVERWRITE, registry)?, registry, &mut monitor)?;
+        steps.push(match overwrite.metrics.count(metric::UNDELIVERED) {
+            1 if !keeps_state => CheckStep::new(
+                false,
+                "an overwritten value never arrives: if that is by design, declare `keeps state`",
+            ),
+            undelivered => CheckStep::new(undelivered == 0, "an overwrite reaches all nodes"),
+        });
+    }
+
     let passed = steps.iter().all(|step| step.passed);
     if json {
         output::print_json(&json!({"passed": passed, "steps": steps}))?;
@@ -73,6 +91,15 @@ pub(super) fn check(command: &str, json: bool, registry: &Registry) -> Result<u8
         output::print(&steps.iter().map(CheckStep::line).collect::<String>())?;
     }
     Ok(if passed { SUCCESS } else { CHECK_FAILED })
+}
+
+fn build_variant(settings: &[&str], registry: &Registry) -> Result<Variant, Error> {
+    let mut builder = registry.builder();
+    builder.set(&format!("protocol={LIBRARY}"))?;
+    for setting in CLUSTER.iter().chain(settings) {
+        builder.set(setting)?;
+    }
+    rumormill_sim::build_variant(builder.finish()?, registry)
 }
 
 fn simulate(variant: &Variant, registry: &Registry, monitor: &mut Monitor) -> Result<Run, Error> {

@@ -129,6 +129,9 @@ impl WriteCoverage<'_> {
 
         if age < WAIT_MIN {
             false
+        } else if self.writes.is_unordered && self.writes.tracks_keys {
+            // There is no final inspection, so only an open write can show that a new node lacks it.
+            !self.writes.expects_new_nodes && !self.others().any(waits)
         } else if self.writes.is_unordered {
             age > WAIT_MAX || !self.others().any(waits)
         } else {
@@ -138,9 +141,9 @@ impl WriteCoverage<'_> {
     }
 
     /// When each node that is up at the end received the write. New nodes are excluded if they aren't
-    /// expected to receive old writes, as with unordered protocols or after the writer has left.
+    /// expected to receive old writes, as with broadcasts or after the writer has left.
     fn live(&self) -> impl Iterator<Item = Option<Time>> {
-        let is_retained = !self.writes.is_unordered && !self.may_expire();
+        let is_retained = (!self.writes.is_unordered || self.writes.tracks_keys) && !self.may_expire();
         let live = self.others().filter(|(receiver, _)| receiver.is_still_up());
         live.filter(move |(receiver, _)| is_retained || receiver.must_receive(self.scheduled_at))
             .map(|(_, received_at)| received_at)

@@ -26,6 +26,7 @@ fn examples() -> Vec<Problem> {
         RunFailed,
         NothingMeasured,
         IncompleteBoot { booted: 97, nodes: 100 },
+        IncompleteState { spread: 256, total: 800 },
         LostNodes { lost: 3, nodes: 100 },
         ProgramEnded { node: "n4".into(), exit: "exit code 1".into(), log: "out of memory".into() },
         NoWriteScheduled,

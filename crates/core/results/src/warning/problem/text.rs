@@ -47,6 +47,10 @@ impl fmt::Display for Problem {
                 "Only {} of {} nodes had fully joined the cluster when measurement began, so the metrics \
                  include part of the boot. Increase phases.warm_up.",
                 count(*booted), count(*nodes)),
+            Self::IncompleteState { spread, total } => write!(out,
+                "Only {} of {} initial values reached all nodes before deliveries stopped. Check that the nodes \
+                 report every value and can sync this much state, or lower --state-size.",
+                count(*spread), count(*total)),
             Self::LostNodes { lost, nodes } => write!(out,
                 "{} of {} nodes exited unexpectedly, so the metrics describe a smaller cluster. \
                  {NODE_EXIT_HINT}",
@@ -202,7 +206,7 @@ impl fmt::Display for Problem {
                  for up to {AUTO_QUIC_NODES_MAX} nodes."),
             Self::OversizedDatagrams { datagrams } => write!(out,
                 "{} datagrams exceeded UDP's limit of 65,507 B and were dropped, as they would be on a real \
-                 network. Send smaller datagrams or use TCP.",
+                 network. Send smaller datagrams or use TCP with `request`.",
                 count(*datagrams)),
             Self::WritesBehindMembers { members } => write!(out,
                 "Writes were delayed because membership updates, which take priority, filled the gossip \

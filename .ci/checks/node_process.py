@@ -1,4 +1,4 @@
-"""Starts `rumormill node` processes and talks to them, for node-cost.py and the checks in .ci/checks."""
+"""Starts `rumormill node` processes and talks to them."""
 
 import contextlib
 import http.client
@@ -13,7 +13,7 @@ import tempfile
 import threading
 import time
 
-ROOT = pathlib.Path(__file__).resolve().parents[1]
+ROOT = pathlib.Path(__file__).resolve().parents[2]
 PROGRAM = ROOT / os.environ.get("RUMORMILL", "target/release/rumormill")
 
 

@@ -1,0 +1,109 @@
+//! Libraries that declare `keeps state`, and the CPU time and memory of other people's code.
+
+use std::{path::Path, process::Command};
+
+use serde_json::Value;
+
+use crate::support::{codes, error_message, normalized_stdout, number, output, raw_command, result};
+
+fn with_store(dir: &Path, bug: &str, arguments: &str) -> Command {
+    let manifest = env!("CARGO_MANIFEST_DIR");
+    let mut command = raw_command(dir, arguments);
+    command.args(["--library", &format!("python3 -B '{manifest}/tests/suite/store.py' {bug}")]);
+    command.env("PYTHONPATH", format!("{manifest}/../../../examples/library"));
+    command
+}
+
+fn measure(bug: &str, options: &str) -> Value {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let arguments = format!("run --nodes 5 --duration 20s --runs 1 --quiet --out out {options}");
+    with_store(dir.path(), bug, &arguments).output().expect("the binary runs");
+    result(&dir.path().join("out"))
+}
+
+#[test]
+#[ignore = "requires Python; run by .ci/run"]
+fn a_store_starts_with_its_state_or_the_run_is_invalid() {
+    // Each node sends five nodes' state twice per second.
+    let idle = measure("none", "--rate 0 --state-size 20kB --value-size 1kB");
+    assert!((2e5..2.3e5).contains(&number(&idle["metrics"]["bandwidth"])), "{}", idle["metrics"]);
+
+    let deaf = measure("deaf", "--rate 0");
+    assert!(
+        deaf["verdict"] == "invalid" && codes(&deaf).contains(&"incomplete-state"),
+        "{}",
+        deaf["warnings"]
+    );
+}
+
+#[test]
+#[ignore = "requires Python; run by .ci/run"]
+fn only_an_overwrite_excuses_a_missing_write() {
+    let restart = "--set fault=[{at='19s',kind='restart',nodes=[3],for='500ms'}]";
+    for (bug, options, loses_writes) in [
+        ("none", "--rate 100", false),
+        ("none", restart, false),
+        ("undeclared", "", true),
+        ("stale", "", true),
+        ("no-history", restart, true),
+    ] {
+        let metrics = &measure(bug, options)["metrics"];
+        assert_eq!(number(&metrics["undelivered"]) > 0.0, loses_writes, "{bug} {options}: {metrics}");
+    }
+
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    normalized_stdout(&mut with_store(dir.path(), "none", "check"), 0);
+    assert!(
+        normalized_stdout(&mut with_store(dir.path(), "undeclared", "check"), 1).contains("`keeps state`")
+    );
+}
+
+#[test]
+#[ignore = "requires Python; run by .ci/run"]
+fn a_misspelled_setting_is_rejected() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let rejected =
+        with_store(dir.path(), "none", "run --set node.intervall=1,2").output().expect("the binary runs");
+    assert!(error_message(&rejected).contains("period, interval"));
+}
+
+#[test]
+#[ignore = "requires Python; run by .ci/run"]
+fn cpu_and_memory_are_those_of_the_adapter() {
+    // Each node spins for 5 ms of CPU time per second, and the five share 100 MB.
+    let metrics = &measure("heavy", "")["metrics"];
+    assert!((0.005..0.02).contains(&number(&metrics["cpu-per-node"])), "{metrics}");
+    assert!((20e6..30e6).contains(&number(&metrics["memory-per-node"])), "{metrics}");
+
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    for bug in ["none", "heavy"] {
+        let arguments = format!("run --nodes 5 --duration 20s --runs 3 --quiet --out {bug}");
+        assert!(normalized_stdout(&mut with_store(dir.path(), bug, &arguments), 0).contains("CPU"));
+    }
+    assert!(
+        normalized_stdout(&mut raw_command(dir.path(), "diff none heavy"), 1).contains("memory-per-node")
+    );
+}
+
+#[test]
+fn a_threshold_on_an_unmeasured_cost_is_rejected() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    for options in ["--on sim --threshold cpu-per-node<1s", "--threshold memory-per-node<1GB"] {
+        assert!(error_message(&output(dir.path(), &format!("run {options}"))).contains("not measured"));
+    }
+}
+
+#[test]
+#[cfg(all(feature = "programs", target_os = "linux"))]
+fn a_hostile_setting_runs_nothing() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let recipe =
+        "version = 'touch ran'\nstart = 'true'\nready = 'up'\nnode.mode = 'a'\nfiles.conf = '{node.mode}'";
+    std::fs::write(dir.path().join("mine.toml"), recipe).expect("writable");
+
+    for value in ["$(touch ran)", "a b", "a\nb", "-x", "../a", ""] {
+        std::fs::write(dir.path().join("s.toml"), format!("node.mode = {value:?}")).expect("writable");
+        assert!(error_message(&output(dir.path(), "run s.toml --program mine.toml")).contains("node.mode"));
+        assert!(!dir.path().join("ran").exists());
+    }
+}

@@ -1,0 +1,77 @@
+//! The CPU time and memory of the programs or the library under test. Only Linux reports them.
+
+use std::{collections::BTreeMap, fs, time::Duration};
+
+use procfs_core::{
+    FromRead,
+    process::{Stat, Status},
+};
+use rumormill_results::MachineUsage;
+
+/// Measures a set of processes, which may start and exit in the meantime.
+#[derive(Debug, Default)]
+pub struct ProcessMeter {
+    /// The latest reading of each process's CPU clock.
+    readings: BTreeMap<i32, Duration>,
+    cpu_time: Duration,
+}
+
+impl ProcessMeter {
+    /// Starts measuring. Any other process will be counted from its own start.
+    pub fn start(pids: &[i32]) -> Self {
+        let readings = pids.iter().filter_map(|&pid| Some((pid, cpu_time(pid)?))).collect();
+        Self { readings, cpu_time: Duration::ZERO }
+    }
+
+    /// Reads these and all known processes, whose CPU time would be lost once they exit.
+    pub fn sample(&mut self, pids: &[i32]) {
+        for &pid in pids {
+            self.readings.entry(pid).or_default();
+        }
+        self.readings.retain(|&pid, reading| {
+            let Some(now) = cpu_time(pid) else { return false };
+            self.cpu_time += now.saturating_sub(std::mem::replace(reading, now));
+            true
+        });
+    }
+
+    /// Adds the measured CPU time and the current memory of `pids` to the harness's `own` usage.
+    pub fn stop(mut self, pids: &[i32], own: MachineUsage) -> MachineUsage {
+        self.sample(pids);
+        if self.readings.is_empty() {
+            return own;
+        }
+        MachineUsage {
+            cpu_seconds: own.cpu_seconds + self.cpu_time.as_secs_f64(),
+            nodes_cpu_seconds: Some(self.cpu_time.as_secs_f64()),
+            nodes_rss_bytes: Some(pids.iter().filter_map(|&pid| rss_bytes(pid)).sum()),
+            ..own
+        }
+    }
+}
+
+/// Lists the processes whose process group matches.
+pub fn processes_in(is_wanted_group: impl Fn(i32) -> bool) -> Vec<i32> {
+    let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
+    let pids = entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok());
+    pids.filter(|pid| {
+        Stat::from_file(format!("/proc/{pid}/stat")).is_ok_and(|stat| is_wanted_group(stat.pgrp))
+    })
+    .collect()
+}
+
+/// `/proc` counts in ticks of 10 ms, which is all that a quiet node uses in ten seconds.
+#[cfg(target_os = "linux")]
+fn cpu_time(pid: i32) -> Option<Duration> {
+    let clock = nix::time::clock_getcpuclockid(nix::unistd::Pid::from_raw(pid)).ok()?;
+    Some(clock.now().ok()?.into())
+}
+
+#[cfg(not(target_os = "linux"))]
+fn cpu_time(_pid: i32) -> Option<Duration> {
+    None
+}
+
+fn rss_bytes(pid: i32) -> Option<u64> {
+    Some(Status::from_file(format!("/proc/{pid}/status")).ok()?.vmrss? * 1024)
+}
