@@ -369,11 +369,10 @@ def strategies():
 
 
 TABLES = {
-    "strategies": strategies,
     function.__name__.replace("_", "-"): function
     for function in (
         backends, backends_10000, cassandra, criterion, detection, epidemics, hosts, intervals,
         lifeguard, lifeguard_ratio, load, machine_limit, memberlist, memberlist_false_positives, papers,
-        quick_10000, ratios, serf, size_ratio, sizes, tree_across_regions,
+        quick_10000, ratios, serf, size_ratio, sizes, strategies, tree_across_regions,
     )
 }  # fmt: skip

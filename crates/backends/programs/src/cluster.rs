@@ -506,7 +506,14 @@ impl Cluster for ProgramCluster {
             traffic_counters.messages[MessageCategory::Delta.index()] = node.copies;
             let alive = node.view.alive_count();
             let crashed = node.has_ended;
-            nodes.push(NodeSnapshot { traffic_counters, alive, crashed, ..NodeSnapshot::default() });
+            let own_bytes = Some(node.value_bytes.values().sum());
+            nodes.push(NodeSnapshot {
+                traffic_counters,
+                alive,
+                crashed,
+                own_bytes,
+                ..NodeSnapshot::default()
+            });
         }
 
         let mut interface = InterfaceCounter { wire_bytes: 0, is_shared: false };

@@ -98,6 +98,8 @@ pub(crate) struct ProgramNode {
     pub(crate) copies: u64,
     /// The number of writes requested of all generations.
     write_count: u64,
+    /// The size of the last value that any generation wrote to each key.
+    pub(crate) value_bytes: BTreeMap<Key, usize>,
     /// The request ID of each write that this generation has yet to log, by counter.
     requested_writes: BTreeMap<u64, u64>,
     write_queue: WriteQueue,
@@ -118,6 +120,7 @@ impl ProgramNode {
             peers: Vec::new(),
             copies: 0,
             write_count: 0,
+            value_bytes: BTreeMap::new(),
             requested_writes: BTreeMap::new(),
             write_queue: WriteQueue::new(),
             known_writes: BTreeSet::new(),
@@ -130,6 +133,7 @@ impl ProgramNode {
             generation: self.generation + 1,
             copies: self.copies,
             write_count: self.write_count,
+            value_bytes: self.value_bytes.clone(),
             ..Self::new(self.id, nodes)
         }
     }
@@ -263,6 +267,7 @@ impl ProgramNode {
     ) -> io::Result<()> {
         let Some(command) = &context.recipe.write else { return Ok(()) };
         self.write_count += 1;
+        self.value_bytes.insert(key.clone(), value.len());
         self.requested_writes.insert(self.write_count, request_id);
         let write =
             WriteTemplate::new(Dot { writer: self.id, counter: self.write_count }, key, value, command);

@@ -160,6 +160,7 @@ impl Protocol for LibraryNode {
                 self.written += 1;
                 let dot = Dot { writer: me, counter: self.written };
                 process.checksums.record_write(dot, &value);
+                process.value_bytes[me.index()].insert(key.clone(), value.len());
 
                 let value = BASE64_STANDARD.encode(value);
                 process.send_line(format_args!("put {} {} {key} {value}", me.0, dot.counter));
@@ -305,6 +306,10 @@ impl View for LibraryNode {
 
     fn alive(&self) -> usize {
         self.members.iter().filter(|member| matches!(member.status, Status::Alive | Status::Suspect)).count()
+    }
+
+    fn stored_bytes(&self, writer: NodeId) -> Option<usize> {
+        Some(self.config.process().value_bytes[writer.index()].values().sum())
     }
 
     fn version(&self, writer: NodeId) -> u64 {

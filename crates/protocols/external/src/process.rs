@@ -3,14 +3,14 @@
 //! See the [crate docs](crate) for the line protocol between it and the simulator.
 
 use std::{
-    collections::VecDeque,
+    collections::{BTreeMap, VecDeque},
     fmt::Arguments,
     mem,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
 use rumormill_protocol::{
-    ExternalDeclaration, NodeId, RuntimeFailure, RuntimeFailureKind, Time, UnreportedData,
+    ExternalDeclaration, Key, NodeId, RuntimeFailure, RuntimeFailureKind, Time, UnreportedData,
 };
 use tracing::debug;
 
@@ -98,6 +98,8 @@ pub(crate) struct LibraryProcess {
     pub(crate) ready_nodes: Vec<NodeId>,
     pub(crate) capabilities: LibraryCapabilities,
     pub(crate) checksums: Checksums,
+    /// For each node, the size of the last value that it wrote to each key.
+    pub(crate) value_bytes: Vec<BTreeMap<Key, usize>>,
     pub(crate) failure: Option<RuntimeFailure>,
 }
 
@@ -142,6 +144,7 @@ impl LibraryProcess {
             ready_nodes: Vec::new(),
             capabilities,
             checksums: Checksums::default(),
+            value_bytes: vec![BTreeMap::new(); nodes],
             failure,
         };
 
