@@ -18,6 +18,7 @@ mod suggestions;
 use std::ffi::OsString;
 
 use clap::{ArgAction, Args, CommandFactory, FromArgMatches, Parser, Subcommand, error::ErrorKind};
+use rumormill_external::Purpose;
 use rumormill_harness::{Error, Registry};
 
 use crate::{
@@ -179,9 +180,12 @@ impl CliCommand {
             Self::Compare(args) => args,
             Self::Load(args) => &args.cases,
             Self::Run(args) => &args.cases,
-            // These don't report CPU time or memory, so they can reuse processes.
             Self::Hunt(hunt::HuntArgs { library, .. }) | Self::Check(check::CheckArgs { library, .. }) => {
-                registry.extend(rumormill_external::all(library.as_slice(), true, &interruption::flag()));
+                registry.extend(rumormill_external::all(
+                    library.as_slice(),
+                    Purpose::Test,
+                    &interruption::flag(),
+                ));
                 return Ok(());
             }
             _ => return Ok(()),
@@ -191,7 +195,10 @@ impl CliCommand {
             let declaration = programs::declaration(&recipe)?;
             registry.add_program(recipe.leak(), declaration);
         }
-        registry.extend(rumormill_external::all(&cases.library, false, &interruption::flag()));
+
+        let is_preview = cases.options.dry_run || cases.options.preview.print;
+        let purpose = if is_preview { Purpose::Preview } else { Purpose::Measure };
+        registry.extend(rumormill_external::all(&cases.library, purpose, &interruption::flag()));
         Ok(())
     }
 }

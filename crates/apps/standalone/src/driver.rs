@@ -236,9 +236,8 @@ impl Driver {
                     }
                     // Make the next write count the recovered values.
                     self.own_bytes_bound = OWN_VALUE_BYTES_MAX;
-                } else {
-                    log_write(dot);
                 }
+                log_write(dot);
                 if self.events.receiver_count() > 0
                     && let Some(change) = state::change(&self.node, dot)
                 {

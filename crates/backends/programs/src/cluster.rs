@@ -195,6 +195,9 @@ impl ProgramCluster {
         // Ignore leftover output from a process that is gone.
         let node = &mut self.nodes[id.index()];
         if node.generation != generation || node.has_ended {
+            if let Some(dot) = write_template::parse(subject).filter(|_| line_kind == LineKind::Value) {
+                node.advance_version(dot);
+            }
             return Ok(());
         }
 

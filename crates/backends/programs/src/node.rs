@@ -98,6 +98,8 @@ pub(crate) struct ProgramNode {
     pub(crate) copies: u64,
     /// The number of writes requested of all generations.
     write_count: u64,
+    /// The highest counter that any generation has logged for its own writes.
+    version: u64,
     /// The size of the last value that any generation wrote to each key.
     pub(crate) value_bytes: BTreeMap<Key, usize>,
     /// The request ID of each write that this generation has yet to log, by counter.
@@ -120,6 +122,7 @@ impl ProgramNode {
             peers: Vec::new(),
             copies: 0,
             write_count: 0,
+            version: 0,
             value_bytes: BTreeMap::new(),
             requested_writes: BTreeMap::new(),
             write_queue: WriteQueue::new(),
@@ -133,6 +136,7 @@ impl ProgramNode {
             generation: self.generation + 1,
             copies: self.copies,
             write_count: self.write_count,
+            version: self.version,
             value_bytes: self.value_bytes.clone(),
             ..Self::new(self.id, nodes)
         }
@@ -148,12 +152,23 @@ impl ProgramNode {
 
         let request_id = if dot.writer != self.id {
             None
-        } else if numbers_writes && self.is_ready {
+        } else if !numbers_writes {
+            self.requested_writes.remove(&dot.counter)
+        } else if self.advance_version(dot) {
             self.requested_writes.pop_first().map(|(_, request_id)| request_id)
         } else {
-            self.requested_writes.remove(&dot.counter)
+            None
         };
         Some(request_id.map_or(Event::Received(dot), |request_id| Event::Wrote { request_id, dot }))
+    }
+
+    /// Returns whether `dot` is a new write of this node, rather than one that it has recovered.
+    pub(crate) fn advance_version(&mut self, dot: Dot) -> bool {
+        let is_new = dot.writer == self.id && dot.counter > self.version;
+        if is_new {
+            self.version = dot.counter;
+        }
+        is_new
     }
 
     pub(crate) fn record_rejection(&mut self, dot: Dot) -> Option<Event> {
@@ -292,6 +307,12 @@ impl ProgramNode {
             let Some(command) = &context.recipe.write else { return };
             let subject = write.name.clone();
             let values = Placeholders { write: Some(write), ..Placeholders::new(&context, id, &peers) };
+            if is_overdue {
+                context.reader.append_note(
+                    &values.name,
+                    "rumormill: skipped a write, because earlier ones took too long",
+                );
+            }
             if is_overdue || context.run(id, &values, command).is_err() {
                 let at = Time::ZERO + context.epoch.elapsed();
                 let _ = context.lines.send(LogLine {

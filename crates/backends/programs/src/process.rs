@@ -126,7 +126,7 @@ pub(crate) fn run_command(
     trace!(node = host.name, "running {line:.200}");
     if let Some((port, text)) = line.strip_prefix("tcp ").and_then(|rest| rest.split_once(' ')) {
         let port = port.parse().map_err(io::Error::other)?;
-        return host.run_inside(|| request_over_tcp(port, format!("{text}\r\n").as_bytes()));
+        return host.run_inside(|| request_over_tcp(port, text));
     }
     if let Some((port, path)) = line.strip_prefix("PUT ").and_then(|rest| rest.split_once(' ')) {
         let port = port.parse().map_err(io::Error::other)?;
@@ -144,20 +144,23 @@ pub(crate) fn run_command(
     Err(io::Error::other(format!("{}: {printed}{errors}", output.status)))
 }
 
+/// There is no timeout, because only the response tells whether a paused node has performed the write.
 fn put(port: u16, path: &str, body: &[u8]) -> io::Result<String> {
     let head = format!("PUT {path} HTTP/1.0\r\nHost: localhost\r\nContent-Length: {}\r\n\r\n", body.len());
-    let response = request_over_tcp(port, &[head.as_bytes(), body].concat())?;
-    // A paused node is silent, but performs the write once it resumes.
-    let is_refused = response.split(' ').nth(1).is_some_and(|status| !status.starts_with('2'));
-    if is_refused { Err(io::Error::other(response)) } else { Ok(response) }
+    let mut connection = TcpStream::connect((Ipv4Addr::LOCALHOST, port))?;
+    connection.write_all(&[head.as_bytes(), body].concat())?;
+
+    let response = io::read_to_string(connection.take(RESPONSE_BYTES_MAX))?;
+    let is_success = response.split(' ').nth(1).is_some_and(|status| status.starts_with('2'));
+    if is_success { Ok(response) } else { Err(io::Error::other(response)) }
 }
 
-/// Sends a request to a local port. The response is complete when the node pauses or closes the connection. It
+/// Sends a line to a local port. The response is complete when the node pauses or closes the connection. It
 /// is empty if the node sends nothing.
-fn request_over_tcp(port: u16, request: &[u8]) -> io::Result<String> {
+fn request_over_tcp(port: u16, text: &str) -> io::Result<String> {
     let mut connection = TcpStream::connect((Ipv4Addr::LOCALHOST, port))?;
     connection.set_read_timeout(Some(RESPONSE_TIMEOUT))?;
-    connection.write_all(request)?;
+    connection.write_all(format!("{text}\r\n").as_bytes())?;
 
     let mut response = vec![0; FIRST_READ_BYTES];
     let length = loop {
@@ -203,6 +206,6 @@ mod tests {
     fn a_silent_node_yields_an_empty_response() {
         let node = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a port is free");
         let port = node.local_addr().expect("socket should be bound").port();
-        assert_eq!(request_over_tcp(port, b"write").expect("listener should accept connections"), "");
+        assert_eq!(request_over_tcp(port, "write").expect("listener should accept connections"), "");
     }
 }

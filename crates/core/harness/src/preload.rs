@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use rumormill_protocol::{Command, Dot, Entry, Event, NodeId};
+use rumormill_protocol::{Command, Dot, Entry, Event, Key, NodeId};
 use rumormill_recorder::INITIAL_WRITE;
 use rumormill_results::Problem;
 use rumormill_scenario::Scenario;
@@ -21,6 +21,9 @@ use crate::{
 const WAVE_BYTES: usize = 32_768;
 const WAVE_WRITES: usize = 256;
 
+/// With more waves, preloading takes longer than a typical run.
+const QUICK_WAVES_MAX: usize = 16;
+
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Writes the initial values, and returns a problem if they stop spreading.
@@ -32,8 +35,13 @@ pub(crate) fn preload(
 ) -> Result<Option<Problem>, Abort> {
     let waves = waves(scenario);
     let total = waves.iter().map(Vec::len).sum::<usize>() as u64;
-    let mut spread = 0;
+    if waves.len() > QUICK_WAVES_MAX {
+        ticker
+            .progress()
+            .notify(&format!("Writing {total} initial values. A smaller --state-size starts sooner."));
+    }
 
+    let mut spread = 0;
     for writes in waves {
         let count = writes.len();
         let mut wave = Wave::default();
@@ -75,13 +83,19 @@ fn stall_timeout(scenario: &Scenario) -> Duration {
     120 * scenario.node.capabilities.period.max(Duration::from_secs(1))
 }
 
+/// The keys that each node writes, in order.
+pub(crate) fn keys(scenario: &Scenario) -> Vec<Vec<Key>> {
+    entries_by_node(scenario).map(|entries| entries.into_iter().map(|entry| entry.key).collect()).collect()
+}
+
+fn entries_by_node(scenario: &Scenario) -> impl Iterator<Item = Vec<Entry>> {
+    let nodes = if scenario.node.is_external_store() { scenario.cluster.nodes as u32 } else { 0 };
+    (0..nodes).map(|id| entries(scenario, NodeId(id)))
+}
+
 /// Groups the initial values, taking turns among their writers.
 fn waves(scenario: &Scenario) -> Vec<Vec<Entry>> {
-    if !scenario.node.is_external_store() {
-        return Vec::new();
-    }
-    let mut all: Vec<Entry> =
-        (0..scenario.cluster.nodes as u32).flat_map(|id| entries(scenario, NodeId(id))).collect();
+    let mut all: Vec<Entry> = entries_by_node(scenario).flatten().collect();
     all.sort_by_key(|entry| entry.dot.counter);
 
     let mut waves: Vec<Vec<Entry>> = Vec::new();

@@ -16,6 +16,7 @@ use rumormill_scenario::Scenario;
 use crate::{
     Action, Cluster, ClusterError, DeliveryBatch, MeasurementSchedule, Progress, StateReport, UsageMeter,
     dispatch::{Dispatch, Dispatcher, RecorderNote, Request, Transition},
+    preload,
     progress::Ticker,
     stable_cluster::StableCluster,
     stop::Abort,
@@ -81,6 +82,7 @@ impl<'a> BootedCluster<'a> {
             capabilities: cluster.capabilities(),
             initial_versions: nodes.map(|writer| initial_version(scenario, writer)).collect(),
             initial_keys: initial_keys(scenario),
+            preloaded_keys: preload::keys(scenario),
             ..InitialState::default()
         };
 
@@ -242,7 +244,8 @@ impl Runner<'_, '_> {
     ///
     /// A cluster's first write can cost 15 times as much as later ones because it builds the broadcast tree.
     /// In real time the backlog can outlast the warm-up, so we let it clear and start over. That isn't
-    /// possible for a remote cluster, whose agents already have their schedule, or for a trace.
+    /// possible for a remote cluster, whose agents already have their schedule, or for a trace. A preload
+    /// has already made the first writes.
     fn warm_up(&mut self, is_first: bool) -> Result<WarmUp, Abort> {
         let phases = &self.scenario.phases;
         if let Some(remote) = self.cluster.remote() {
@@ -258,6 +261,7 @@ impl Runner<'_, '_> {
             && self.cluster.remote().is_none()
             && self.scenario.workload.writes_per_second > 0.0
             && self.scenario.traced_workload().is_none()
+            && !self.scenario.node.is_external_store()
             && phases.fault_lead_time.is_zero();
         if !can_repeat {
             return self.advance(start + phases.warm_up).map(|()| WarmUp::Done);

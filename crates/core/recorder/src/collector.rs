@@ -12,6 +12,7 @@ pub(crate) mod detection;
 mod election;
 mod fault;
 mod membership;
+mod preloaded_keys;
 mod queues;
 mod stages;
 mod status_changes;

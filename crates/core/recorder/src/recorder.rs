@@ -53,6 +53,8 @@ pub struct InitialState {
     pub initial_versions: Vec<u64>,
     /// The keys that are preloaded before the run, by node ID.
     pub initial_keys: Vec<Arc<BTreeSet<Key>>>,
+    /// The keys that each node of a library or program wrote before the run, in that order.
+    pub preloaded_keys: Vec<Vec<Key>>,
     /// The state that earlier runs have left in the cluster. It is empty for a newly started cluster. See
     /// [`Recorder::continued_state`].
     pub earlier_runs: EarlierRuns,
@@ -113,7 +115,7 @@ impl<'a> Recorder<'a> {
     fn with_truth(scenario: &'a Scenario, start: InitialState, truth: GroundTruth) -> Self {
         Self {
             scenario,
-            collectors: Collectors::new(scenario, &truth),
+            collectors: Collectors::new(scenario, &truth, start.preloaded_keys.clone()),
             meter: None,
             scheduled_writes: 0,
             applied_writes: 0,

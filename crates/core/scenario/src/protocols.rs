@@ -95,7 +95,8 @@ impl Protocols {
     }
 
     fn unknown_protocol_error(&self, name: &str) -> ScenarioError {
-        let names: Vec<_> = self.iter().map(|protocol| protocol.name).collect();
+        let built_in = self.iter().filter(|protocol| protocol.kind != NodeKind::Program);
+        let names: Vec<_> = built_in.map(|protocol| protocol.name).collect();
         let choices = format!(
             "choose one of {}, or measure real code with `run --program` or `run --library`",
             names.join(", ")

@@ -16,6 +16,7 @@ use std::{sync::Arc, time::Duration};
 pub use child::kill_all;
 use node::{LibraryConfig, LibraryNode};
 use process::Adapter;
+pub use process::Purpose;
 use rumormill_protocol::settings::Interval;
 use rumormill_protocol::{
     AnySpec, Configs, Declaration, ExternalDeclaration, Footprint, LIBRARY, MakeNode, NodeSetup, PoolConfig,
@@ -52,23 +53,17 @@ impl Settings for LibrarySettings {
     }
 }
 
-/// Returns a protocol for each shell command, named `library`, `library-2` and so on. Each command is started
-/// once to read its declarations.
-///
-/// With `reuses_processes`, runs start faster, but their CPU time and memory depend on earlier runs.
+/// Returns a protocol for each shell command, named `library`, `library-2` and so on. Except in a preview,
+/// each command is started once to read its declarations.
 ///
 /// Once `interrupted` returns `true`, a slow library is killed and the caller must stop the run. Commands
 /// are never stored in a scenario, so an untrusted result can't start a program.
-pub fn all(
-    commands: &[String],
-    reuses_processes: bool,
-    interrupted: &InterruptCheck,
-) -> Vec<Arc<dyn AnySpec>> {
+pub fn all(commands: &[String], purpose: Purpose, interrupted: &InterruptCheck) -> Vec<Arc<dyn AnySpec>> {
     let mut libraries: Vec<Arc<dyn AnySpec>> = Vec::new();
     for (number, command) in (1..).zip(commands) {
         libraries.push(Arc::new(Library {
             name: if number == 1 { LIBRARY } else { format!("{LIBRARY}-{number}").leak() },
-            adapter: Adapter::probe(command, reuses_processes, interrupted).into(),
+            adapter: Adapter::probe(command, purpose, interrupted).into(),
         }));
     }
     libraries
@@ -106,6 +101,16 @@ impl AnySpec for Library {
             return Err(Unsupported(format!(
                 "protocol `{name}` only runs in the simulator\nhint: use `--on sim`"
             )));
+        }
+
+        // A scenario must not be able to add lines to the adapter's input.
+        for (name, value) in &setup.texts {
+            if name.contains(char::is_whitespace) || value.contains(char::is_control) {
+                let name = name.escape_debug();
+                return Err(Unsupported(format!(
+                    "`node.{name}` must have a one-word name and a one-line value"
+                )));
+            }
         }
         Ok(PoolConfig::default())
     }

@@ -41,6 +41,17 @@ pub(crate) struct LibraryCapabilities {
     declaration: ExternalDeclaration,
 }
 
+/// What a command does with its libraries.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Purpose {
+    /// Each run gets a new process, so that its CPU time and memory don't depend on earlier runs.
+    Measure,
+    /// Runs may reuse processes, and so start sooner.
+    Test,
+    /// Nothing may start, so the adapter is assumed to accept state and any settings.
+    Preview,
+}
+
 /// A library's adapter, which all of its runs share.
 pub(crate) struct Adapter {
     pub(crate) command: String,
@@ -55,7 +66,12 @@ pub(crate) struct Adapter {
 impl Adapter {
     /// Reads the adapter's declarations from a run without nodes, because they shape the scenario. If that
     /// fails, the first real run reports why.
-    pub(crate) fn probe(command: &str, reuses_processes: bool, interrupted: &InterruptCheck) -> Self {
+    pub(crate) fn probe(command: &str, purpose: Purpose, interrupted: &InterruptCheck) -> Self {
+        if purpose == Purpose::Preview {
+            let declaration = ExternalDeclaration { keeps_state: true, ..ExternalDeclaration::default() };
+            return Self { declaration: Some(declaration), ..Self::new(command, interrupted) };
+        }
+
         let mut process = LibraryProcess::start(&Self::new(command, interrupted).into(), 1, &[]);
         process.run(Time::ZERO);
         // This also ends the thread that reads its stderr, which would keep us from entering a sandbox.
@@ -63,7 +79,7 @@ impl Adapter {
 
         Self {
             declaration: Some(mem::take(&mut process.capabilities.declaration)),
-            pool: reuses_processes.then(Mutex::default),
+            pool: (purpose == Purpose::Test).then(Mutex::default),
             ..Self::new(command, interrupted)
         }
     }

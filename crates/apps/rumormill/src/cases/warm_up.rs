@@ -10,7 +10,7 @@ use rumormill_scenario::{ProtocolSettings, Scenario};
 /// The longest warm-up, unless the scenario asks for more.
 const WARM_UP_MAX: Duration = Duration::from_secs(300);
 
-/// Resolves each variant's warm-up, and warns if even the maximum is too short.
+/// Resolves each variant's warm-up, and warns if it or the measured phase is too short.
 pub(super) fn apply(variants: &mut [Variant]) {
     // Programs may need a longer warm-up. Give it to all variants of the point to keep the comparison fair.
     let longest = |variant: &Variant| variant.peers(variants).map(|peer| peer.scenario.phases.warm_up).max();
@@ -20,6 +20,7 @@ pub(super) fn apply(variants: &mut [Variant]) {
         variant.scenario.phases.warm_up = warm_up;
         resolve(&mut variant.scenario);
         variant.warnings.extend(too_short(&variant.scenario));
+        variant.warnings.extend(rare_full_syncs(&variant.scenario));
     }
 }
 
@@ -50,6 +51,11 @@ fn too_short(scenario: &Scenario) -> Option<Problem> {
     (warm_up < needed).then_some(Problem::ShortWarmUp { warm_up, needed })
 }
 
+fn rare_full_syncs(scenario: &Scenario) -> Option<Problem> {
+    let interval = configs(scenario).filter_map(|config| config.full_sync_interval).max()?;
+    (scenario.phases.measure < interval).then_some(Problem::RareFullSyncs { interval })
+}
+
 /// The time from the start of the writes until traffic and stale reads are steady.
 fn time_until_steady(scenario: &Scenario) -> Duration {
     let writes_per_second = scenario.workload.writes_per_second;
@@ -60,7 +66,14 @@ fn time_until_steady(scenario: &Scenario) -> Duration {
         return Duration::ZERO;
     }
 
+    configs(scenario)
+        .map(|config| config.warm_up(scenario.cluster.nodes, writes_per_second))
+        .max()
+        .unwrap_or_default()
+}
+
+/// The configuration of each group of our own nodes.
+fn configs(scenario: &Scenario) -> impl Iterator<Item = Config> {
     let settings = scenario.groups.iter().map(|group| &group.node).chain([&scenario.node]);
-    let configs = settings.filter_map(ProtocolSettings::get::<NodeSettings>).map(Config::from);
-    configs.map(|config| config.warm_up(scenario.cluster.nodes, writes_per_second)).max().unwrap_or_default()
+    settings.filter_map(ProtocolSettings::get::<NodeSettings>).map(Config::from)
 }

@@ -278,6 +278,12 @@ fn invariants(args: &HuntArgs, scenario_thresholds: &[String]) -> Result<Vec<Inv
     invariants.retain(|invariant| args.invariants.is_empty() || args.invariants.contains(&invariant.name()));
 
     for threshold in thresholds(&[scenario_thresholds, &args.threshold].concat(), false)? {
+        if metric::NODE_COSTS.contains(&threshold.metric()) {
+            return Err(Error::input(format!(
+                "`hunt` doesn't measure the metric of threshold `{threshold}`"
+            ))
+            .hint("check it with `run`"));
+        }
         if !threshold.selector().0.is_empty() {
             return Err(Error::input(format!(
                 "`hunt` doesn't support the selector in threshold `{threshold}`"

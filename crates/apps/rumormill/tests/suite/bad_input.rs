@@ -335,7 +335,7 @@ fn invalid_scenarios() {
             ("run --preset crash --seconds 3", "fault.at"),
             ("compare --set node.peers=uniform", "node.peers"),
             ("run --sync rumor --set node.peers=sticky", "node.peers"),
-            ("run --sync merkle", "delta-tree"),
+            ("run --sync bloom", "delta-tree"),
             ("run --preset idle --print --set node.neighbors=3", "node.neighbors"),
             ("compare --set name=two\nlines", "name"),
             ("run --preset idle --on sim --clock real", "--on local"),

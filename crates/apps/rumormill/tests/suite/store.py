@@ -34,6 +34,8 @@ class Node(rumormill.Node):
         for (writer, key), (count, at, value) in state.items():
             if BUG == "deaf" and key == "k3" or BUG == "no-history" and at < self.started_at:
                 continue
+            if BUG == "no-own" and writer == self.me:
+                continue
             if count > self.state.get((writer, key), [0])[0]:
                 self.state[writer, key] = (count, at, value)
                 self.has_write((writer, count), value)

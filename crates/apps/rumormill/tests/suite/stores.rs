@@ -60,6 +60,22 @@ fn only_an_overwrite_excuses_a_missing_write() {
 
 #[test]
 #[ignore = "requires Python; run by .ci/run"]
+fn a_restarted_node_must_recover_the_initial_keys() {
+    let options = "--rate 0 --set fault=[{at='5s',kind='restart',nodes=[3],for='2s'}]";
+    for (bug, lost_keys) in [("none", None), ("no-history", Some(40.0)), ("no-own", Some(8.0))] {
+        assert_eq!(measure(bug, options)["metrics"]["lost-keys"].as_f64(), lost_keys, "{bug}");
+    }
+}
+
+#[test]
+fn a_setting_cannot_add_lines_to_an_adapters_input() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    std::fs::write(dir.path().join("s.toml"), r#"node.mode = "a\nstop 0""#).expect("writable");
+    assert!(error_message(&output(dir.path(), "run s.toml --library true")).contains("one-line"));
+}
+
+#[test]
+#[ignore = "requires Python; run by .ci/run"]
 fn a_misspelled_setting_is_rejected() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let rejected =

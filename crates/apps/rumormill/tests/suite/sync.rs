@@ -71,6 +71,29 @@ fn a_full_sync_costs_one_round_of_full_state() {
     }
 }
 
+#[test]
+fn syncs_that_the_measurement_misses_are_reported() {
+    let scenario = "cluster.nodes = 5\nnetwork.latency = '100ms'\nphases.measure = '3s'";
+    for (setting, code) in
+        [("sync_interval=10ms", "sync-behind"), ("full_sync_interval=1m", "unsteady-traffic")]
+    {
+        assert!(
+            codes(&measure(scenario, &format!("run --sync iblt --set node.{setting}"))[0]).contains(&code)
+        );
+    }
+}
+
+#[test]
+fn a_joining_node_does_not_compare_the_state_that_it_is_fetching() {
+    let scenario = "cluster = { nodes = 6, keys_per_node = 2000, value_bytes = 16 }
+        network.downlink_rate = '500kbit'
+        phases.measure = '20s'
+        fault = [{ at = '1s', kind = 'join_storm', nodes = 1 }]";
+    let runs = measure(scenario, "run --sync digest,merkle,iblt");
+    let [digest, merkle, iblt] = [0, 1, 2].map(|row| micros(&runs[row]["metrics"]["catch-up"]));
+    assert!(merkle.max(iblt) < digest * 12 / 10, "{digest}, {merkle}, {iblt}");
+}
+
 /// An exchange that worked in only one direction would take twice as long.
 #[test]
 fn hashes_converge_as_fast_as_digests() {

@@ -8,19 +8,25 @@ use procfs_core::{
 };
 use rumormill_results::MachineUsage;
 
+use super::kernel::ticks_per_second;
+
 /// Measures a set of processes, which may start and exit in the meantime.
 #[derive(Debug, Default)]
 pub struct ProcessMeter {
     /// The latest reading of each process's CPU clock.
     readings: BTreeMap<i32, Duration>,
+    at_start: BTreeMap<i32, Stat>,
     cpu_time: Duration,
 }
 
 impl ProcessMeter {
     /// Starts measuring. Any other process will be counted from its own start.
     pub fn start(pids: &[i32]) -> Self {
-        let readings = pids.iter().filter_map(|&pid| Some((pid, cpu_time(pid)?))).collect();
-        Self { readings, cpu_time: Duration::ZERO }
+        Self {
+            readings: pids.iter().filter_map(|&pid| Some((pid, cpu_time(pid)?))).collect(),
+            at_start: pids.iter().filter_map(|&pid| Some((pid, stat(pid)?))).collect(),
+            cpu_time: Duration::ZERO,
+        }
     }
 
     /// Reads these and all known processes, whose CPU time would be lost once they exit.
@@ -28,25 +34,41 @@ impl ProcessMeter {
         for &pid in pids {
             self.readings.entry(pid).or_default();
         }
-        self.readings.retain(|&pid, reading| {
-            let Some(now) = cpu_time(pid) else { return false };
-            self.cpu_time += now.saturating_sub(std::mem::replace(reading, now));
-            true
-        });
+        for (&pid, reading) in &mut self.readings {
+            if let Some(now) = cpu_time(pid) {
+                self.cpu_time += now.saturating_sub(std::mem::replace(reading, now));
+            }
+        }
     }
 
     /// Adds the measured CPU time and the current memory of `pids` to the harness's `own` usage.
     pub fn stop(mut self, pids: &[i32], own: MachineUsage) -> MachineUsage {
-        self.sample(pids);
-        if self.readings.is_empty() {
+        if pids.is_empty() {
             return own;
         }
+        self.sample(pids);
+
+        let seconds = self.cpu_time.as_secs_f64() + self.reaped_seconds(pids);
         MachineUsage {
-            cpu_seconds: own.cpu_seconds + self.cpu_time.as_secs_f64(),
-            nodes_cpu_seconds: Some(self.cpu_time.as_secs_f64()),
+            cpu_seconds: own.cpu_seconds + seconds,
+            nodes_cpu_seconds: Some(seconds),
             nodes_rss_bytes: Some(pids.iter().filter_map(|&pid| rss_bytes(pid)).sum()),
             ..own
         }
+    }
+
+    /// The CPU time of the children that `pids` have waited for, apart from what we read while those ran.
+    fn reaped_seconds(&self, pids: &[i32]) -> f64 {
+        let of_children = |stat: &Stat| (stat.cutime + stat.cstime) as f64 / ticks_per_second();
+        let mut seconds: f64 = pids.iter().filter_map(|&pid| stat(pid)).map(|now| of_children(&now)).sum();
+        for (pid, before) in &self.at_start {
+            if pids.contains(pid) {
+                seconds -= of_children(before);
+            } else if pids.contains(&before.ppid) {
+                seconds -= of_children(before) + self.readings.get(pid).map_or(0.0, Duration::as_secs_f64);
+            }
+        }
+        seconds.max(0.0)
     }
 }
 
@@ -54,10 +76,11 @@ impl ProcessMeter {
 pub fn processes_in(is_wanted_group: impl Fn(i32) -> bool) -> Vec<i32> {
     let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
     let pids = entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok());
-    pids.filter(|pid| {
-        Stat::from_file(format!("/proc/{pid}/stat")).is_ok_and(|stat| is_wanted_group(stat.pgrp))
-    })
-    .collect()
+    pids.filter(|&pid| stat(pid).is_some_and(|stat| is_wanted_group(stat.pgrp))).collect()
+}
+
+fn stat(pid: i32) -> Option<Stat> {
+    Stat::from_file(format!("/proc/{pid}/stat")).ok()
 }
 
 /// `/proc` counts in ticks of 10 ms, which is all that a quiet node uses in ten seconds.

@@ -1,6 +1,6 @@
 //! Dispatches to all collectors. A new metric group must be added to every item in this file.
 
-use rumormill_protocol::Time;
+use rumormill_protocol::{Key, Time};
 use rumormill_results::{Run, StatusChanges};
 use rumormill_scenario::Scenario;
 
@@ -9,8 +9,9 @@ use crate::{
         Collector, End, Observation, bandwidth, catch_up::CatchUpCollector, churn::ChurnCollector,
         conflicts::ConflictsCollector, consensus::ConsensusCollector, consistency::ConsistencyCollector,
         convergence::ConvergenceCollector, detection::DetectionCollector, election::ElectionCollector,
-        fault::RecoveryCollector, membership::MembershipCollector, queues::QueuesCollector,
-        stages::StagesCollector, throughput::ThroughputCollector, utilization, workload::WorkloadCollector,
+        fault::RecoveryCollector, membership::MembershipCollector, preloaded_keys::PreloadedKeysCollector,
+        queues::QueuesCollector, stages::StagesCollector, throughput::ThroughputCollector, utilization,
+        workload::WorkloadCollector,
     },
     truth::GroundTruth,
 };
@@ -24,6 +25,7 @@ pub(crate) struct Collectors {
     pub(crate) catch_up: CatchUpCollector,
     membership: MembershipCollector,
     pub(crate) consistency: ConsistencyCollector,
+    preloaded_keys: PreloadedKeysCollector,
     queues: QueuesCollector,
     pub(crate) recovery: RecoveryCollector,
     pub(crate) detection: DetectionCollector,
@@ -35,7 +37,7 @@ pub(crate) struct Collectors {
 }
 
 impl Collectors {
-    pub(crate) fn new(scenario: &Scenario, truth: &GroundTruth) -> Self {
+    pub(crate) fn new(scenario: &Scenario, truth: &GroundTruth, preloaded_keys: Vec<Vec<Key>>) -> Self {
         let nodes = truth.generations.nodes();
         let start = truth.measured.start;
         let elects = scenario.node.capabilities.election_lease.is_some();
@@ -47,6 +49,7 @@ impl Collectors {
             catch_up: CatchUpCollector::new(scenario, truth),
             membership: MembershipCollector::default(),
             consistency: ConsistencyCollector::default(),
+            preloaded_keys: PreloadedKeysCollector::new(preloaded_keys),
             queues: QueuesCollector::default(),
             recovery: RecoveryCollector::new(truth),
             detection: DetectionCollector::default(),
@@ -67,6 +70,7 @@ impl Collectors {
         self.catch_up.observe(at, observation, truth);
         self.membership.observe(at, observation, truth);
         self.consistency.observe(at, observation, truth);
+        self.preloaded_keys.observe(at, observation, truth);
         self.queues.observe(at, observation, truth);
         self.recovery.observe(at, observation, truth);
         self.detection.observe(at, observation, truth);
@@ -86,6 +90,7 @@ impl Collectors {
             && self.catch_up.is_settled(truth)
             && self.membership.is_settled(truth)
             && self.consistency.is_settled(truth)
+            && self.preloaded_keys.is_settled(truth)
             && self.queues.is_settled(truth)
             && self.recovery.is_settled(truth)
             && self.detection.is_settled(truth)
@@ -105,6 +110,7 @@ impl Collectors {
         self.catch_up.finish(end, run);
         self.membership.finish(end, run);
         self.consistency.finish(end, run);
+        self.preloaded_keys.finish(end, run);
         self.queues.finish(end, run);
         self.recovery.finish(end, run);
         self.detection.finish(end, run);

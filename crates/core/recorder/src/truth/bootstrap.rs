@@ -65,7 +65,7 @@ impl Bootstrap {
         self.owners.remove(writer);
     }
 
-    /// Stops waiting for the initial writes, whose arrival unordered deliveries can't establish.
+    /// Stops waiting for the initial writes, because unordered deliveries have no versions.
     pub(crate) fn ignore_initial_writes(&mut self) {
         self.owners = NodeSet::default();
         for missing_data in self.lagging_nodes.values_mut() {

@@ -39,6 +39,8 @@ pub enum Problem {
     IncompleteBoot { booted: u64, nodes: u64 },
     /// Only `spread` of a library's or program's `total` initial values reached all nodes.
     IncompleteState { spread: u64, total: u64 },
+    /// The measured phase is shorter than the interval between full syncs.
+    RareFullSyncs { interval: Duration },
     /// Nodes exited unexpectedly.
     LostNodes { lost: u64, nodes: u64 },
     /// A node's process exited unexpectedly. `exit` is its exit code or signal, and `log` is the tail of its
@@ -218,7 +220,7 @@ impl Problem {
             | Self::ColdDetector { .. }
             | Self::FirstContacts { .. } => "short-warm-up",
             Self::IncompleteState { .. } => "incomplete-state",
-            Self::UnsteadyTraffic { .. } => "unsteady-traffic",
+            Self::UnsteadyTraffic { .. } | Self::RareFullSyncs { .. } => "unsteady-traffic",
             Self::LostNodes { .. } | Self::ProgramEnded { .. } => "node-exited",
             Self::NoWriteIssued { .. } | Self::RejectedWrites { .. } => "rejected-writes",
             Self::Unsupported { .. } => "unsupported",

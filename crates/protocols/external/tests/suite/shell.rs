@@ -15,7 +15,11 @@ fn simulate(command: &str) -> Result<Run, Error> {
 
 fn registry(command: &str) -> Registry {
     let interrupted: Interrupted = Arc::new(|| false);
-    Registry::new([rumormill_external::all(&[command.to_owned()], true, &interrupted)])
+    Registry::new([rumormill_external::all(
+        &[command.to_owned()],
+        rumormill_external::Purpose::Test,
+        &interrupted,
+    )])
 }
 
 fn variant(registry: &Registry) -> Result<Variant, Error> {

@@ -58,6 +58,12 @@ impl CatchUp {
         self.source.is_some_and(|(_, until)| until > now)
     }
 
+    /// The peer that we're catching up from, even if it is slow.
+    pub(crate) fn source(&self, now: Time) -> Option<NodeId> {
+        let (source, until) = self.source?;
+        (until + SLOW_SOURCE_GRACE > now).then_some(source)
+    }
+
     /// Moves on to the next source, unless the current one is still active.
     fn start_next_source(&mut self, now: Time, timeout: Duration) -> Option<NodeId> {
         if self.is_running(now) {
@@ -70,13 +76,6 @@ impl CatchUp {
 }
 
 impl Replica {
-    /// Whether we're currently catching up from `peer`.
-    pub(crate) fn receives_from(&self, cx: &Context, peer: NodeId) -> bool {
-        self.catch_up
-            .source
-            .is_some_and(|(source, until)| source == peer && until + SLOW_SOURCE_GRACE > cx.now)
-    }
-
     /// When to give up on the current source, if another is waiting.
     #[inline]
     pub(crate) fn source_deadline(&self) -> Option<Time> {

@@ -16,7 +16,7 @@ pub(crate) struct FullSync {
     /// Connected peers whose requests wait for a Hello.
     pub(super) requested: BTreeSet<NodeId>,
     transfers_sent: u64,
-    transfers_skipped: u64,
+    rounds_skipped: u64,
 }
 
 impl FullSync {
@@ -33,7 +33,7 @@ impl FullSync {
     pub(crate) const fn counter(&self, counter: Counter) -> u64 {
         match counter {
             Counter::SyncsSent => self.transfers_sent,
-            Counter::SyncsSkipped => self.transfers_skipped,
+            Counter::SyncsSkipped => self.rounds_skipped,
             _ => 0,
         }
     }
@@ -77,7 +77,9 @@ impl Replica {
         }
 
         if self.is_sending_to(peer) || self.is_congested(cx) {
-            self.full_sync.transfers_skipped += 1;
+            // Count all the rounds of its interval, or the ordinary ones would drown it out.
+            let interval = cx.config.full_sync_interval.unwrap_or_default();
+            self.full_sync.rounds_skipped += interval.div_duration_f64(cx.config.sync_interval).ceil() as u64;
         } else {
             self.full_sync.transfers_sent += 1;
             self.queue_state(cx, peer);

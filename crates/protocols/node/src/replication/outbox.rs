@@ -143,10 +143,15 @@ impl Replica {
         self.send_backlog(cx, to);
     }
 
+    pub(crate) fn can_queue_comparison(&self, cx: &Context, to: NodeId) -> bool {
+        cx.links.is_up(to)
+            && self.outboxes.get(to).is_none_or(|outbox| outbox.comparisons.len() < COMPARISONS_MAX)
+    }
+
     /// Queues a step of a hash-based comparison. If too many are waiting, the step is dropped, and a later
     /// round finds the same difference.
     pub(crate) fn queue_comparison(&mut self, cx: &mut Context, to: NodeId, body: Body) {
-        if cx.links.is_up(to) && self.outbox(to).comparisons.len() < COMPARISONS_MAX {
+        if self.can_queue_comparison(cx, to) {
             self.outbox(to).comparisons.push_back(body);
             self.send_backlog(cx, to);
         }

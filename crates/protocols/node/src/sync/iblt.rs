@@ -167,14 +167,16 @@ impl SymbolStreams {
     }
 
     fn answer_batch(&mut self, replica: &mut Replica, cx: &mut Context, peer: NodeId) {
+        let mut difference = Difference::default();
         if let Some(session) = self.incoming.remove(&peer) {
-            let Some(difference) = self.decode(&session.symbols) else {
+            let Some(decoded) = self.decode(&session.symbols) else {
                 self.incoming.insert(peer, session);
                 return replica.queue_comparison(cx, peer, Body::Reconcile(Reconcile::MoreSymbols));
             };
-            difference.send(replica, cx, peer);
+            difference = decoded;
         }
         replica.queue_comparison(cx, peer, Body::Reconcile(Reconcile::Done));
+        difference.send(replica, cx, peer);
     }
 
     fn decode(&mut self, received: &[CodedSymbol]) -> Option<Difference> {

@@ -1,13 +1,13 @@
 //! The schedule that all anti-entropy strategies share: once per interval, sync with `fanout` random peers.
 
-use std::{fmt::Debug, time::Duration};
+use std::{collections::BTreeMap, fmt::Debug, time::Duration};
 
 use rumormill_protocol::{Channel, Counter, MessageCategory, NodeId, Time};
 
 use super::SyncSetting;
 use crate::{
     config::Config,
-    node::{Context, Subsystem},
+    node::{Context, Stage, Subsystem},
     replication::{HelloOutcome, LinkChange, Replica, Strategy, SyncTimer},
     wire::{Body, Reconcile},
 };
@@ -67,6 +67,8 @@ struct Periodic<O> {
     slots: Vec<Slot>,
     offers_sent: u64,
     offers_skipped: u64,
+    /// Offers that an unfinished comparison prevented. They count as skipped once the peer proves reachable.
+    blocked_offers: BTreeMap<NodeId, u64>,
     /// Number of times a busy link postponed an exchange. Every [`TRIES_PER_INTERVAL`] count as one skipped.
     postponements: u64,
 }
@@ -122,13 +124,16 @@ impl<O: SyncPayload> Strategy for Periodic<O> {
     fn handle_message(&mut self, replica: &mut Replica, cx: &mut Context, from: NodeId, body: &Body) {
         match body {
             Body::SyncRequest => self.send_offer(replica, cx, from),
-            Body::Reconcile(step) if cx.links.is_up(from) => self.offer.receive(replica, cx, from, step),
+            Body::Reconcile(step) if replica.can_queue_comparison(cx, from) => {
+                self.continue_comparison(replica, cx, from, step);
+            }
             _ => {}
         }
     }
 
     fn link_changed(&mut self, replica: &mut Replica, cx: &mut Context, peer: NodeId, change: LinkChange) {
         self.offer.forget(peer);
+        self.blocked_offers.remove(&peer);
         if change == LinkChange::Up {
             replica.measure_rtt(cx, peer);
         }
@@ -176,18 +181,44 @@ impl<O: SyncPayload> Periodic<O> {
         }
     }
 
+    fn continue_comparison(
+        &mut self,
+        replica: &mut Replica,
+        cx: &mut Context,
+        peer: NodeId,
+        step: &Reconcile,
+    ) {
+        self.offers_skipped += self.blocked_offers.remove(&peer).unwrap_or(0);
+        if matches!(step, Reconcile::Root(_) | Reconcile::Symbols { .. }) && is_joining(replica, cx) {
+            replica.queue_comparison(cx, peer, Body::Reconcile(Reconcile::Done));
+        } else {
+            self.offer.receive(replica, cx, peer, step);
+        }
+    }
+
     /// Sends the offer now or after the next Hello, unless earlier ones are still queued.
     fn send_offer(&mut self, replica: &mut Replica, cx: &mut Context, peer: NodeId) {
-        if replica.is_sending_to(peer) || replica.is_congested(cx) || self.offer.is_busy_with(cx.now, peer) {
+        if replica.is_sending_to(peer) || replica.is_congested(cx) {
             self.offers_skipped += u64::from(replica.waits_for_reachable_peer(cx, Some(peer)));
             return;
         }
 
-        if cx.links.has_exchanged_hello(peer) {
+        if O::EXCHANGE == Exchange::Comparison && is_joining(replica, cx) {
+            return;
+        }
+
+        if self.offer.is_busy_with(cx.now, peer) {
+            *self.blocked_offers.entry(peer).or_default() += 1;
+        } else if cx.links.has_exchanged_hello(peer) {
             self.offers_sent += 1;
             self.offer.send(replica, cx, peer);
         } else {
             replica.mark_sync_pending(peer);
         }
     }
+}
+
+/// Whether the whole state is on its way to us, so that comparing hashes would only list all of it again.
+fn is_joining(replica: &Replica, cx: &Context) -> bool {
+    cx.stage == Stage::Joining || replica.catch_up.source(cx.now).is_some()
 }

@@ -36,7 +36,7 @@ const WRITE_AND_FAULTS: [&str; 3] = [
 const OVERWRITE: [&str; 4] = [
     "cluster.keys_per_node=1",
     "phases.measure=10s",
-    r#"write=[{at = "1s", node = 0, count = 2}]"#,
+    r#"write=[{at = "1s", node = 0}, {at = "1001ms", node = 0}]"#,
     "phases.crash_rounds=0",
 ];
 
@@ -70,8 +70,9 @@ pub(super) fn check(command: &str, json: bool, registry: &Registry) -> Result<u8
     let keeps_state = variant.scenario.node.is_external_store();
     if keeps_state {
         let code = Problem::IncompleteState { spread: 0, total: 0 }.code();
-        let has_state = first.verdict.warnings.iter().all(|warning| warning.code != code);
-        steps.push(CheckStep::new(has_state, "the initial state reaches all nodes"));
+        let has_state = first.verdict.warnings.iter().all(|warning| warning.code != code)
+            && first.metrics.count(metric::LOST_KEYS) == 0;
+        steps.push(CheckStep::new(has_state, "the initial state reaches all nodes, also after a restart"));
     }
     if first.reports_writes() {
         let overwrite = simulate(&build_variant(&OVERWRITE, registry)?, registry, &mut monitor)?;

@@ -37,6 +37,7 @@ fn examples() -> Vec<Problem> {
         SyncBehind { fraction: 0.25 },
         ShortWarmUp { warm_up: Duration::from_secs(30), needed: Duration::from_secs(90) },
         UnsteadyTraffic { change: 0.3 },
+        RareFullSyncs { interval: Duration::from_secs(600) },
         Drift(crate::Drift::State { from_bytes: 1_000.0, to_bytes: 450.0 }),
         RepeatedValues { distinct: 50, needed: 1_000, error: 0.2 },
         SmallTrainingSet { training_bytes: 10_240, needed_bytes: 40_960 },

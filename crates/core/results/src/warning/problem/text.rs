@@ -51,6 +51,9 @@ impl fmt::Display for Problem {
                 "Only {} of {} initial values reached all nodes before deliveries stopped. Check that the nodes \
                  report every value and can sync this much state, or lower --state-size.",
                 count(*spread), count(*total)),
+            Self::RareFullSyncs { interval } => write!(out,
+                "Only some nodes start a full sync during the measured phase, so its cost depends on the seed. \
+                 Increase phases.measure to node.full_sync_interval ({interval:?})."),
             Self::LostNodes { lost, nodes } => write!(out,
                 "{} of {} nodes exited unexpectedly, so the metrics describe a smaller cluster. \
                  {NODE_EXIT_HINT}",
