@@ -126,7 +126,7 @@ impl ScenarioBuilder {
 
         let scenario =
             finish(builder).and_then(check_repetitions).map_err(|error| at_point(&point, error))?;
-        let has_strategy = scenario.node.capabilities.sync.is_some();
+        let has_strategy = self.protocols.find(&scenario.protocol)?.has_sync_strategies();
         point.retain(|(key, _)| key != PROTOCOL && !(key == SYNC && has_strategy));
         Ok(Some(Case { point, scenario }))
     }
