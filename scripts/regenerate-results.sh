@@ -21,7 +21,7 @@ rates 2 the sync strategies by write rate and state size
 regions 1 the sync strategies across six AWS regions
 compression 1 full state and digests with and without zstd
 optimizations 1 what zstd, digests, deltas, the dictionary and patches each save
-strategies 8 version vectors, hash trees and IBLTs by cluster size, by write rate and after an outage
+strategies 10 version vectors, hash trees and IBLTs by cluster size, by write rate and after an outage
 node-cost 3 bandwidth, CPU and memory of 20 standalone nodes (needs network namespaces)
 intervals 1 the periodic strategies by sync interval
 detection 2 detection latency and false positives vs. loss, 1,000 nodes

@@ -39,8 +39,6 @@ pub enum Problem {
     IncompleteBoot { booted: u64, nodes: u64 },
     /// Only `spread` of a library's or program's `total` initial values reached all nodes.
     IncompleteState { spread: u64, total: u64 },
-    /// The measured phase is shorter than the interval between full syncs.
-    RareFullSyncs { interval: Duration },
     /// Nodes exited unexpectedly.
     LostNodes { lost: u64, nodes: u64 },
     /// A node's process exited unexpectedly. `exit` is its exit code or signal, and `log` is the tail of its
@@ -64,6 +62,8 @@ pub enum Problem {
     ShortWarmUp { warm_up: Duration, needed: Duration },
     /// The traffic still changed by this fraction between two windows when the warm-up began.
     UnsteadyTraffic { change: f64 },
+    /// The measured phase is shorter than the interval between full syncs.
+    RareFullSyncs { interval: Duration },
     /// The state or the bandwidth grew or shrank during the measured phase.
     Drift(Drift),
     /// The `--values` file has so few distinct values that it distorts the bandwidth. `error` is the

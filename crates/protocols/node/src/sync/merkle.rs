@@ -3,7 +3,9 @@
 //! The peers take turns to descend one level wherever their hashes differ. Each message is self-contained, so
 //! neither keeps a session.
 
-use rumormill_protocol::{ClusterShape, Dot, NodeId};
+use std::collections::BTreeMap;
+
+use rumormill_protocol::{ClusterShape, Dot, NodeId, Time};
 
 use super::{
     CostEstimate, StrategyDefinition,
@@ -29,19 +31,36 @@ pub(super) const DEFINITION: StrategyDefinition = StrategyDefinition {
 };
 
 #[derive(Debug, Default)]
-struct HashTree(KeyIndex);
+struct HashTree {
+    index: KeyIndex,
+    /// When each peer's root last started a descent.
+    descended_at: BTreeMap<NodeId, Time>,
+}
 
 impl SyncPayload for HashTree {
     const EXCHANGE: Exchange = Exchange::Comparison;
 
     fn send(&mut self, replica: &mut Replica, cx: &mut Context, peer: NodeId) {
-        replica.update_index(&mut self.0);
-        replica.queue_comparison(cx, peer, Body::Reconcile(Reconcile::Root(self.0.root_hash())));
+        replica.update_index(&mut self.index);
+        replica.queue_comparison(cx, peer, Body::Reconcile(Reconcile::Root(self.index.root_hash())));
     }
 
     fn receive(&mut self, replica: &mut Replica, cx: &mut Context, peer: NodeId, step: &Reconcile) {
-        replica.update_index(&mut self.0);
-        compare(&self.0, step).send(replica, cx, peer);
+        replica.update_index(&mut self.index);
+
+        // After an outage, the roots of many rounds arrive together, and one descent answers them all.
+        if matches!(step, Reconcile::Root(hash) if *hash != self.index.root_hash()) {
+            if self.descended_at.get(&peer).is_some_and(|at| cx.now.since(*at) < cx.config.sync_interval / 2)
+            {
+                return;
+            }
+            self.descended_at.insert(peer, cx.now);
+        }
+        compare(&self.index, step).send(replica, cx, peer);
+    }
+
+    fn forget(&mut self, peer: NodeId) {
+        self.descended_at.remove(&peer);
     }
 }
 
