@@ -42,7 +42,9 @@ pub fn all() -> Vec<Benchmark> {
 
 /// Both ends of an exchange that finds and transfers ten overwritten keys.
 fn reconcile(strategy: SyncStrategy) -> impl FnMut() {
-    let config = Config { rotate_every: NEVER, sync_interval: NEVER, ..Config::from(strategy) };
+    // The nodes start no exchanges of their own, and accept ours at any rate.
+    let config =
+        Config { rotate_every: NEVER, fanout: 0, sync_interval: Duration::ZERO, ..Config::from(strategy) };
     let mut ahead = BenchNode::syncing(config.clone(), MEMBERS);
     let mut behind = BenchNode::syncing(config, MEMBERS);
     let (neighbor, _) = ahead.last_probe();
