@@ -80,6 +80,8 @@ struct HashedWrites {
     /// The index after the last hit. We try it first because most nodes have the same writes in the same
     /// order.
     next: usize,
+    /// The last log, with its version and sums. Most nodes share it.
+    last: Option<(Arc<[Entry]>, u64, HashSums)>,
 }
 
 #[derive(Debug)]
@@ -109,10 +111,7 @@ impl StateReader {
 
         for (writer, log) in &state.logs {
             let Some(&status) = query.writers.get(writer.index()) else { continue };
-            let writes = &mut self.writes[writer.index()];
-            total.add(HashSums::from_log(*writer, status, view.version(*writer), log, || {
-                values_hash(log, |entry| writes.hash(entry))
-            }));
+            total.add(self.writes[writer.index()].sums(*writer, status, view.version(*writer), log));
         }
 
         self.nodes.push(total);
@@ -217,6 +216,20 @@ impl HashSums {
 }
 
 impl HashedWrites {
+    fn sums(&mut self, writer: NodeId, status: WriterStatus, version: u64, log: &Arc<[Entry]>) -> HashSums {
+        if let Some((last, last_version, sums)) = &self.last
+            && Arc::ptr_eq(last, log)
+            && *last_version == version
+        {
+            return *sums;
+        }
+
+        let sums =
+            HashSums::from_log(writer, status, version, log, || values_hash(log, |entry| self.hash(entry)));
+        self.last = Some((Arc::clone(log), version, sums));
+        sums
+    }
+
     fn hash(&mut self, entry: &Entry) -> u64 {
         if !self.all.get(self.next).is_some_and(|(known, _)| is_same_write(known, entry)) {
             self.next = self.find_or_insert(entry);

@@ -35,6 +35,9 @@ use crate::{
 /// Maximum number of queued stateless responses. Any more are dropped.
 const RESPONSES_MAX: usize = 64;
 
+/// Maximum capacity retained by an empty event queue, so that a burst doesn't pin memory.
+const RETAINED_EVENT_CAPACITY: usize = 16;
+
 /// Identifies the peer of an established connection. If it returns `None`, the connection is closed.
 pub type Identify = fn(&quinn_proto::Connection) -> Option<NodeId>;
 
@@ -116,7 +119,6 @@ pub struct QuicNode {
     responses: VecDeque<Response>,
     events: VecDeque<Event>,
     traffic_counters: TrafficCounters,
-    scratch: Vec<u8>,
 }
 
 /// A stateless response from the endpoint, such as a reset or a connection refusal.
@@ -186,7 +188,11 @@ impl QuicNode {
 
     /// Pops the next event reported by the protocol.
     pub fn poll_event(&mut self) -> Option<Event> {
-        self.events.pop_front()
+        let next = self.events.pop_front();
+        if next.is_none() && self.events.capacity() > RETAINED_EVENT_CAPACITY {
+            self.events = VecDeque::new();
+        }
+        next
     }
 
     /// The node's cumulative traffic.
@@ -329,7 +335,6 @@ impl NodeGeneration for QuicNode {
             responses: VecDeque::new(),
             events: VecDeque::new(),
             traffic_counters: TrafficCounters::default(),
-            scratch: Vec::new(),
         }
     }
 

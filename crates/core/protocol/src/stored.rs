@@ -11,8 +11,8 @@ pub struct StoredState<'a> {
     /// to compare.
     pub boot: Option<&'a Arc<WarmBoot>>,
     /// Each writer's latest write to each key, with no writer listed twice. Entries with an empty key are
-    /// internal to the protocol and are ignored.
-    pub logs: Vec<(NodeId, Cow<'a, [Entry]>)>,
+    /// internal to the protocol and are ignored. Nodes that share a log are also faster to compare.
+    pub logs: Vec<(NodeId, Cow<'a, Arc<[Entry]>>)>,
 }
 
 /// When a protocol drops keys by design. The default is never.

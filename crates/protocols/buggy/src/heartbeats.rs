@@ -4,6 +4,7 @@
 //! a binary tree, and periodic anti-entropy repairs any gaps.
 
 use std::{
+    borrow::Cow,
     collections::{BTreeMap, VecDeque},
     time::Duration,
 };
@@ -511,7 +512,8 @@ impl View for Heartbeats {
             };
             by_writer.entry(dot.writer).or_default().insert(key, entry);
         }
-        let logs = by_writer.into_iter().map(|(writer, log)| (writer, log.into_values().collect()));
+        let logs =
+            by_writer.into_iter().map(|(writer, log)| (writer, Cow::Owned(log.into_values().collect())));
         Some(StoredState { boot: None, logs: logs.collect() })
     }
 

@@ -3,7 +3,7 @@
 //! Each writer numbers its writes with a *counter*, and its *version* is the highest counter that we have
 //! from it. A warm boot preloads the same writes into every node.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{borrow::Cow, collections::BTreeMap, sync::Arc};
 
 use rumormill_protocol::{Dot, Entry, Key, NodeId, StoredState, Value, WarmBoot, WriteMetadata};
 
@@ -77,8 +77,10 @@ impl WriteStore {
 
     /// All keys and values, for the divergence check.
     pub(crate) fn stored_state(&self) -> StoredState<'_> {
-        let logs =
-            self.overlay.keys().map(|&writer| (writer, self.writes_after(writer, 0).cloned().collect()));
+        let logs = self
+            .overlay
+            .keys()
+            .map(|&writer| (writer, Cow::Owned(self.writes_after(writer, 0).cloned().collect())));
         StoredState { boot: self.base.as_ref(), logs: logs.collect() }
     }
 

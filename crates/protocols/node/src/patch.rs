@@ -8,6 +8,7 @@
 use std::{
     cell::RefCell,
     collections::{BTreeMap, BTreeSet},
+    sync::Arc,
 };
 
 use rumormill_protocol::{
@@ -118,7 +119,7 @@ pub(crate) fn value_bytes(base: &Entry, patch: Option<&Entry>) -> usize {
 }
 
 /// A log as a reader sees it, in counter order.
-pub(crate) fn apply_all(log: &[Entry]) -> Box<[Entry]> {
+pub(crate) fn apply_all(log: &[Entry]) -> Arc<[Entry]> {
     let mut entries = Vec::new();
     for (base, patch) in with_patches(log.iter()) {
         entries.push(match patch.and_then(|patch| Some((patch.dot, decode(base, &patch.value)?))) {

@@ -20,7 +20,7 @@ mod strategy;
 
 use std::{borrow::Cow, collections::BTreeSet, sync::Arc, time::Duration};
 
-use rumormill_protocol::{Dot, Entry, Event, NodeId, Time};
+use rumormill_protocol::{Dot, Entry, Event, NodeId, Time, is_multi_writer};
 
 pub use self::local_writes::RECOVERY_TIMEOUT;
 use self::{
@@ -207,7 +207,7 @@ impl Replication {
                 self.replica.missing.record_arrival(cx.now, writer_entries[newest].dot);
             }
             for (entry, new) in writer_entries.iter().zip(applied) {
-                self.record_arrival(cx, from, entry.dot, new);
+                self.record_arrival(cx, from, entry, new);
             }
         }
 
@@ -216,10 +216,14 @@ impl Replication {
     }
 
     /// Reports and logs a new write, or records that the sender has a duplicate.
-    fn record_arrival(&mut self, cx: &mut Context, from: NodeId, dot: Dot, new: bool) {
-        if new {
+    fn record_arrival(&mut self, cx: &mut Context, from: NodeId, entry: &Entry, new: bool) {
+        let dot = entry.dot;
+        if new && is_multi_writer(&entry.key) {
             self.replica.report_applied(cx, dot);
+        } else if new {
+            cx.emit(Event::Applied(dot));
         }
+
         if self.replica.keeps_log() {
             let link = cx.links.bit(from);
             if new {
@@ -252,7 +256,7 @@ impl Replication {
             let writer_entries = &*reject_expired(cx, from, writer_entries);
             self.replica.fill_gaps(cx, writer_entries);
             for dot in self.replica.store.merge(log, writer_entries) {
-                self.record_arrival(cx, from, dot, true);
+                self.replica.report_applied(cx, dot);
             }
         }
     }

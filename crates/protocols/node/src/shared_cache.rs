@@ -11,9 +11,10 @@ use rumormill_protocol::{Dot, Entry, Time, WarmBoot};
 use crate::{
     membership::overlay::{RingIndex, Rings},
     replication::store::{WarmBootState, WriterLog, are_equal},
+    util::writes_hash,
 };
 
-/// Minimum table size at which dead weak references are purged.
+/// Minimum table size at which unused entries are purged.
 const CLEANUP_THRESHOLD: usize = 1024;
 
 /// Number of recent logs that the cache keeps alive. Otherwise a log would be freed as soon as the fastest
@@ -35,14 +36,20 @@ const MAX_SPANS: usize = 4;
 pub struct SharedCache {
     boot: OnceLock<Arc<WarmBootState>>,
     logs: Mutex<Logs>,
+    writes: Mutex<Interned<Dot, Entry>>,
     ring_indexes: Mutex<BTreeMap<Time, Arc<RingIndex>>>,
 }
 
-/// Interned logs, keyed by their last write. Dead entries are purged whenever the table doubles in size.
+/// A table whose unused entries are purged whenever it doubles in size.
+struct Interned<K, V> {
+    entries: BTreeMap<K, V>,
+    purge_at: usize,
+}
+
 #[derive(Default)]
 struct Logs {
-    by_last: BTreeMap<Dot, Weak<WriterLog>>,
-    clear_at: usize,
+    /// Nodes that skipped different superseded writes can have different logs with the same version.
+    by_hash: Interned<u64, Weak<WriterLog>>,
     /// Strong references to recent logs, oldest first.
     held: VecDeque<Arc<WriterLog>>,
 }
@@ -56,23 +63,33 @@ impl SharedCache {
 
     /// Interns a log with these entries.
     pub(crate) fn log(&self, entries: Vec<Entry>) -> Arc<WriterLog> {
-        let Some(last) = entries.last().map(|entry| entry.dot) else {
-            return Arc::new(WriterLog::new(entries));
-        };
-
+        let hash = writes_hash(&entries);
         let mut logs = lock(&self.logs);
-        match logs.by_last.get(&last).and_then(Weak::upgrade) {
-            Some(known) if known.len() == entries.len() && known.iter().zip(&entries).all(are_equal) => {
-                return known;
-            }
-            // This node skipped different writes, so it needs a private copy.
-            Some(_) => return Arc::new(WriterLog::new(entries)),
-            None => {}
+        if let Some(known) = logs.by_hash.entries.get(&hash).and_then(Weak::upgrade)
+            && known.len() == entries.len()
+            && known.iter().zip(&entries).all(are_equal)
+        {
+            return known;
         }
 
         let log = Arc::new(WriterLog::new(entries));
-        logs.keep(last, &log);
+        logs.keep(&log);
         log
+    }
+
+    /// Interns a write, so that nodes share its value even if their logs differ.
+    pub(crate) fn write(&self, write: &Entry) -> Entry {
+        let is_shared = |write: &Entry| Arc::strong_count(&write.value) > 1;
+        if is_shared(write) {
+            return write.clone();
+        }
+
+        let mut writes = lock(&self.writes);
+        if let Some(known) = writes.entries.get(&write.dot).filter(|known| *known == write) {
+            return known.clone();
+        }
+        writes.insert(write.dot, write.clone(), is_shared);
+        write.clone()
     }
 
     /// The ring index of an initial member list of this length, for the time span that contains `now`.
@@ -94,13 +111,25 @@ impl SharedCache {
     }
 }
 
-impl Logs {
-    fn keep(&mut self, last: Dot, log: &Arc<WriterLog>) {
-        if self.by_last.len() >= self.clear_at.max(CLEANUP_THRESHOLD) {
-            self.by_last.retain(|_, log| log.strong_count() > 0);
-            self.clear_at = 2 * self.by_last.len();
+impl<K: Ord, V> Interned<K, V> {
+    fn insert(&mut self, key: K, value: V, is_used: impl Fn(&V) -> bool) {
+        if self.entries.len() >= self.purge_at {
+            self.entries.retain(|_, value| is_used(value));
+            self.purge_at = CLEANUP_THRESHOLD.max(2 * self.entries.len());
         }
-        self.by_last.insert(last, Arc::downgrade(log));
+        self.entries.insert(key, value);
+    }
+}
+
+impl<K, V> Default for Interned<K, V> {
+    fn default() -> Self {
+        Self { entries: BTreeMap::new(), purge_at: CLEANUP_THRESHOLD }
+    }
+}
+
+impl Logs {
+    fn keep(&mut self, log: &Arc<WriterLog>) {
+        self.by_hash.insert(log.state_hash(), Arc::downgrade(log), |log| log.strong_count() > 0);
 
         if log.len() <= HELD_LOG_ENTRIES_MAX
             && log.last().is_some_and(|entry| entry.value.len() <= HELD_VALUE_BYTES_MAX)

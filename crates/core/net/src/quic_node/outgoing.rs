@@ -1,5 +1,7 @@
 //! Carries out the sends, dials and closes requested by the protocol and the connection pool.
 
+use std::cell::RefCell;
+
 use quinn_proto::ConnectionHandle;
 use rumormill_protocol::{
     BoxedMessage, Channel, ConnectionEvent, MAX_MESSAGE_BYTES, MessageCategory, MessageSizes, NodeId, Output,
@@ -13,6 +15,11 @@ use crate::{
     name::server_name,
 };
 
+thread_local! {
+    /// The message being sent. With one buffer per node, it would rarely be in the CPU cache.
+    static ENCODED: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) };
+}
+
 /// An encoded message that will be sent on a connection.
 #[derive(Debug)]
 pub(super) struct QueuedMessage<B> {
@@ -25,29 +32,27 @@ pub(super) struct QueuedMessage<B> {
 impl QuicNode {
     /// Drains the protocol's outputs and the pool's actions, each of which can trigger more of the other.
     pub(super) fn drain(&mut self, now: Time) {
-        let mut body = std::mem::take(&mut self.scratch);
         loop {
             while let Some(output) = self.protocol.poll_output() {
-                self.apply_output(now, output, &mut body);
+                self.apply_output(now, output);
             }
             if !self.apply_link_actions(now) {
-                self.scratch = body;
                 return;
             }
         }
     }
 
-    fn apply_output(&mut self, now: Time, output: Output<BoxedMessage>, body: &mut Vec<u8>) {
+    fn apply_output(&mut self, now: Time, output: Output<BoxedMessage>) {
         match output {
             Output::Pin(peer) => self.links.pin(now, peer),
             Output::Unpin(peer) => self.links.unpin(now, peer),
             Output::Close(peer) => self.links.close_if_unpinned(peer),
             Output::SetAddress { id, address } => self.directory.set_address(id, address),
-            Output::Send { to, channel, category, message } => {
+            Output::Send { to, channel, category, message } => ENCODED.with_borrow_mut(|body| {
                 body.clear();
                 let sizes = message.encode(body);
                 self.dispatch(now, to, QueuedMessage { channel, category, sizes, body });
-            }
+            }),
             Output::Event(event) => self.events.push_back(event),
         }
     }

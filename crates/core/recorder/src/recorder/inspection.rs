@@ -105,7 +105,10 @@ impl Recorder<'_> {
     pub fn record_final_versions(&mut self, writers: &[NodeId], inspections: &[Inspection]) {
         let counts =
             |node| self.truth.generations.is_up_now(node) && !self.truth.writes.ignored_nodes.contains(node);
-        let counted: Vec<_> = inspections.iter().filter(|inspection| counts(inspection.node)).collect();
+        let mut counted: Vec<_> = inspections.iter().filter(|inspection| counts(inspection.node)).collect();
+        // Most nodes agree, and repeating a version changes nothing.
+        counted.dedup_by(|next, previous| next.versions == previous.versions);
+
         for inspection in counted {
             for (&writer, &version) in writers.iter().zip(&inspection.versions) {
                 self.truth.writes.record_stored(writer, version);

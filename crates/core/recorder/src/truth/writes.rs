@@ -310,9 +310,10 @@ impl Writes {
             write.early_receivers.insert(node.index());
         }
         // An agent can name any write, so only those that were requested get room in advance.
-        // Batches arrive so fast that growing step by step would be a large part of their cost.
+        // Growing step by step would be a large part of the cost of a delivery.
         let on_time = &arrivals[early_count..];
-        if on_time.len() > 1 && write.scheduled_at.is_some() {
+        let is_spreading = on_time.len() > 1 || write.arrivals.len() >= self.initial_versions.len() / 8;
+        if is_spreading && write.scheduled_at.is_some() {
             write.arrivals.reserve_exact(self.initial_versions.len().saturating_sub(write.arrivals.len()));
         }
         write.arrivals.extend_from_slice(on_time);

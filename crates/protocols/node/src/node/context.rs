@@ -179,6 +179,11 @@ impl Context {
         });
     }
 
+    /// Makes room for a burst of outputs, so that the queue doesn't have to grow step by step.
+    pub(crate) fn reserve_outputs(&mut self, count: usize) {
+        self.outputs.reserve(count);
+    }
+
     pub(crate) fn emit(&mut self, event: Event) {
         self.output(Output::Event(event));
     }
@@ -247,7 +252,7 @@ impl Context {
     }
 
     /// Learns the address in an update, unless the update is from an earlier generation of the member.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn learn_address(&mut self, update: &Update) {
         let Update { member, state, address: Some(address), .. } = *update else { return };
         let is_current = state.generation() >= self.members.state(member).generation();

@@ -73,6 +73,7 @@ impl Timer {
 
 impl Node {
     /// Returns a timer's deadline, if it is armed.
+    #[inline(always)]
     fn deadline(&self, timer: Timer) -> Option<Time> {
         match timer {
             Timer::Neighbors => self.cx.neighbors.next_deadline(),

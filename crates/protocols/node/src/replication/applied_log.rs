@@ -1,13 +1,13 @@
 //! A bounded log of recently applied writes, which per-peer cursors index into.
 
-use std::collections::VecDeque;
+use std::{collections::VecDeque, ops::Range};
 
-use rumormill_protocol::Dot;
+use rumormill_protocol::{Dot, NodeId};
 
 use crate::node::LinkSet;
 
 /// Maximum log length. A neighbor that falls further behind has to resync with a digest.
-const CAPACITY: usize = 8192;
+pub(super) const CAPACITY: usize = 8192;
 
 /// Number of recent writes to search when a duplicate arrives.
 const LOOK_BACK: usize = 256;
@@ -16,18 +16,44 @@ const LOOK_BACK: usize = 256;
 /// start at 0 and remain valid as old entries are evicted.
 #[derive(Debug, Default)]
 pub(crate) struct AppliedLog {
-    writes: VecDeque<(Dot, LinkSet)>,
+    writes: VecDeque<PackedDot>,
+    /// Each write's [`LinkSet`], split into columns. A column stays empty until one of its connections is
+    /// used, and most nodes only need the first.
+    links: [VecDeque<u16>; (LinkSet::BITS / u16::BITS) as usize],
     first: u64,
+}
+
+/// A [`Dot`] without padding. In a large cluster, the log is a node's largest allocation.
+#[derive(Clone, Copy, Debug)]
+#[repr(Rust, packed(4))]
+struct PackedDot {
+    writer: NodeId,
+    counter: u64,
+}
+
+impl PackedDot {
+    const fn unpack(self) -> Dot {
+        Dot { writer: self.writer, counter: self.counter }
+    }
 }
 
 impl AppliedLog {
     /// Appends a write that arrived on `source`.
     pub(crate) fn push(&mut self, dot: Dot, source: LinkSet) {
-        if self.writes.len() >= CAPACITY {
+        let is_full = self.writes.len() >= CAPACITY;
+        if is_full {
             self.writes.pop_front();
             self.first += 1;
         }
-        self.writes.push_back((dot, source));
+        self.writes.push_back(PackedDot { writer: dot.writer, counter: dot.counter });
+
+        for column in self.links.iter_mut().filter(|column| !column.is_empty()) {
+            if is_full {
+                column.pop_front();
+            }
+            column.push_back(0);
+        }
+        self.mark(self.writes.len() - 1, source);
     }
 
     /// The position after the last write.
@@ -47,53 +73,96 @@ impl AppliedLog {
 
     /// Records that the peer on `source` has a write, because it sent us a duplicate.
     pub(crate) fn record_duplicate(&mut self, dot: Dot, source: LinkSet) {
-        let mut recent = self.writes.iter_mut().rev().take(LOOK_BACK);
-        if let Some((_, links)) = recent.find(|(known, _)| *known == dot) {
-            *links |= source;
+        let mut recent = self.writes.iter().rev().take(LOOK_BACK);
+        if let Some(age) = recent.position(|known| known.unpack() == dot) {
+            self.mark(self.writes.len() - 1 - age, source);
         }
     }
 
     /// Records that the peer on `source` has everything up to each of `dots`, which must be sorted. Only
     /// scans the log from the peer's `position`.
     pub(crate) fn record_peer_has(&mut self, dots: &[Dot], source: LinkSet, position: Option<u64>) {
-        let unread = position.map_or(LOOK_BACK, |position| self.end().saturating_sub(position) as usize);
-        for (known, links) in
-            self.writes.iter_mut().rev().take(unread).filter(|(_, links)| *links & source == 0)
-        {
-            let next = dots.get(dots.partition_point(|dot| dot < known));
+        // Most writes in the log are by other writers, and a bitmap rules those out faster than a search.
+        let mut writers = [0_u64; 32];
+        let word = |dot: &Dot| dot.writer.index() / 64 % 32;
+        let mask = |dot: &Dot| 1 << (dot.writer.0 % 64);
+        for dot in dots {
+            writers[word(dot)] |= mask(dot);
+        }
+
+        let start = position.unwrap_or(self.end().saturating_sub(LOOK_BACK as u64));
+        let (unknown, bit) = self.unknown_to(source, start..self.end());
+        for (known, links) in unknown.filter(|(known, _)| writers[word(known)] & mask(known) != 0) {
+            let next = dots.get(dots.partition_point(|dot| *dot < known));
             if next.is_some_and(|dot| dot.writer == known.writer) {
-                *links |= source;
+                *links |= bit;
             }
         }
     }
 
-    /// Marks the write at `position` as sent to `reader`, and returns it unless the reader already had it.
-    pub(crate) fn deliver_to(&mut self, position: u64, reader: LinkSet) -> Option<Dot> {
-        let index = usize::try_from(position.checked_sub(self.first)?).ok()?;
-        let (dot, links) = self.writes.get_mut(index)?;
-        let is_missing = *links & reader == 0 || reader == 0;
-        *links |= reader;
-        is_missing.then_some(*dot)
+    /// Marks the writes at `positions` as sent to `reader`, and visits those that it didn't have yet.
+    #[inline]
+    pub(crate) fn deliver_to(&mut self, positions: Range<u64>, reader: LinkSet, mut visit: impl FnMut(Dot)) {
+        let (unknown, bit) = self.unknown_to(reader, positions);
+        for (dot, links) in unknown {
+            *links |= bit;
+            visit(dot);
+        }
     }
 
     /// Clears a closed connection's bit so that it can be reused.
     pub(crate) fn forget(&mut self, link: LinkSet) {
         if link != 0 {
-            for (_, links) in &mut self.writes {
-                *links &= !link;
-            }
+            let (column, bit) = self.locate(link);
+            self.links[column].iter_mut().for_each(|links| *links &= !bit);
         }
+    }
+
+    /// Returns the retained writes at `positions` that the peer on `link` may lack, and its bit in their links.
+    #[inline]
+    fn unknown_to(
+        &mut self,
+        link: LinkSet,
+        positions: Range<u64>,
+    ) -> (impl Iterator<Item = (Dot, &mut u16)>, u16) {
+        let index = |position: u64| (position.clamp(self.first, self.end()) - self.first) as usize;
+        let indexes = index(positions.start)..index(positions.end);
+        let (column, bit) = self.locate(link);
+
+        let writes = self.writes.range(indexes.clone()).zip(self.links[column].range_mut(indexes));
+        (writes.filter(move |(_, links)| **links & bit == 0).map(|(dot, links)| (dot.unpack(), links)), bit)
+    }
+
+    #[inline]
+    fn mark(&mut self, index: usize, link: LinkSet) {
+        let (column, bit) = self.locate(link);
+        self.links[column][index] |= bit;
+    }
+
+    /// Returns a connection's column, after filling it if necessary, and its bit in that column.
+    #[inline]
+    fn locate(&mut self, link: LinkSet) -> (usize, u16) {
+        let column = link.checked_ilog2().unwrap_or(0) / u16::BITS;
+        let links = &mut self.links[column as usize];
+        if links.is_empty() {
+            links.resize(self.writes.len(), 0);
+        }
+        (column as usize, (link >> (column * u16::BITS)) as u16)
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use rumormill_protocol::NodeId;
-
     use super::*;
 
     const fn dot(counter: u64) -> Dot {
         Dot { writer: NodeId(1), counter }
+    }
+
+    fn read(log: &mut AppliedLog, reader: LinkSet) -> Vec<Dot> {
+        let mut dots = Vec::new();
+        log.deliver_to(0..log.end(), reader, |dot| dots.push(dot));
+        dots
     }
 
     #[test]
@@ -104,15 +173,26 @@ mod tests {
         log.push(dot(3), 0);
         log.record_duplicate(dot(3), 0b01);
 
-        let read = |log: &mut AppliedLog, reader| {
-            (0..log.end()).filter_map(|at| log.deliver_to(at, reader)).collect::<Vec<_>>()
-        };
         assert_eq!(read(&mut log, 0b01), [dot(2)]);
         assert_eq!(read(&mut log, 0b10), [dot(1), dot(2), dot(3)]);
         assert!(read(&mut log, 0b10).is_empty());
 
         log.forget(0b10);
         assert_eq!(read(&mut log, 0b10).len(), 3);
+    }
+
+    #[test]
+    fn all_connections_are_tracked_separately_across_evictions() {
+        let mut log = AppliedLog::default();
+        let source = |counter: u64| 1 << (counter / 150 % 64);
+        for counter in 0..CAPACITY as u64 + 2_000 {
+            log.push(dot(counter), source(counter));
+        }
+
+        for reader in (0..64).map(|bit| 1 << bit) {
+            let expected: Vec<_> = (2_000..log.end()).filter(|at| source(*at) != reader).map(dot).collect();
+            assert_eq!(read(&mut log, reader), expected);
+        }
     }
 
     #[test]
@@ -124,6 +204,6 @@ mod tests {
         assert_eq!(log.end(), CAPACITY as u64 + 10);
         assert!(!log.retains(9));
         assert!(log.retains(10));
-        assert_eq!(log.deliver_to(10, 1), Some(dot(10)));
+        assert_eq!(read(&mut log, 1)[0], dot(10));
     }
 }

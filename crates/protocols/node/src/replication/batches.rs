@@ -1,12 +1,12 @@
 //! Helpers for splitting digests and writes into messages.
 
-use rumormill_protocol::{Entry, NodeId};
+use rumormill_protocol::Entry;
 
 use super::store::{NodeStore, VersionList};
 use crate::{util::limits::MAX_DIGEST_ENTRIES, wire::Digest};
 
 /// Approximate encoded size of a write, excluding its key, value and causal context.
-const ENTRY_OVERHEAD_BYTES: usize = 24;
+pub(super) const ENTRY_OVERHEAD_BYTES: usize = 24;
 /// Approximate encoded size of one dot in a causal context.
 const CONTEXT_DOT_BYTES: usize = 24;
 
@@ -35,7 +35,7 @@ pub(crate) fn shared_digests(store: &NodeStore) -> Vec<Digest> {
     let state = store.state();
     let boot = state.boot().map_or(0, |boot| boot.writer_id_limit());
     // This may overestimate the number of writers, which only costs an unnecessary copy.
-    if boot + state.changed_logs(NodeId(0), NodeId(u32::MAX)).len() > MAX_DIGEST_ENTRIES as usize {
+    if boot + state.all_changed_logs().count() > MAX_DIGEST_ENTRIES as usize {
         return digests(store);
     }
     vec![Digest { first: 0, end: u32::MAX, versions: VersionList::all_of(state.clone()) }]

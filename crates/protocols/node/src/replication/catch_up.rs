@@ -141,7 +141,7 @@ impl Replica {
         if let Some(state) = theirs.versions.state_if_same_warm_boot(mine) {
             // Versions can differ only where the two nodes don't share a log.
             let changed = mine.unshared_logs(state, first, end).chain(state.unshared_logs(mine, first, end));
-            let mut writers: Vec<NodeId> = changed.map(|(writer, _)| *writer).collect();
+            let mut writers: Vec<NodeId> = changed.map(|(writer, _)| writer).collect();
             // Both halves are sorted, and the stable sort only merges them.
             writers.sort();
             writers.dedup();
@@ -180,6 +180,7 @@ impl Replica {
 impl Replication {
     /// Applies repair writes. `complete` means that we now have everything the peer has.
     pub(crate) fn handle_delta(&mut self, cx: &mut Context, from: NodeId, complete: bool, entries: &[Entry]) {
+        cx.reserve_outputs(entries.len() + 1);
         let hash_before = self.replica.store.hash();
         let has_filled_gap = self.apply(cx, from, entries);
         self.replica.record_exchanged(cx, from, entries);

@@ -4,11 +4,11 @@
 //! the log. Otherwise the peer either sends a digest or starts from our recent writes. From then on, it
 //! receives every write past its cursor that it didn't send us itself.
 
-use std::{cmp::Reverse, ops::Range, time::Duration};
+use std::{ops::Range, time::Duration};
 
 use rumormill_protocol::{Channel, Dot, Entry, MessageCategory, NodeId, Time};
 
-use super::{HelloOutcome, Replica};
+use super::{HelloOutcome, Replica, applied_log::CAPACITY};
 use crate::{node::Context, wire::Body};
 
 /// Maximum number of unconnected peers that can have a sync pending.
@@ -180,11 +180,17 @@ impl Replica {
     /// the latest per writer and sorted.
     pub(crate) fn take_unannounced(&mut self, cx: &Context, to: NodeId, end: u64) -> Vec<Dot> {
         let Some(start) = self.advance(cx, to, end) else { return Vec::new() };
-        let link = cx.links.bit(to);
-        let mut dots: Vec<Dot> =
-            (start..end).filter_map(|position| self.log.deliver_to(position, link)).collect();
-        dots.sort_unstable_by_key(|dot| (dot.writer, Reverse(dot.counter)));
-        dots.dedup_by_key(|dot| dot.writer);
+        let mut dots = Vec::with_capacity((end - start).min(CAPACITY as u64) as usize);
+        self.log.deliver_to(start..end, cx.links.bit(to), |dot| dots.push(dot));
+
+        dots.sort_unstable_by_key(|dot| dot.writer);
+        dots.dedup_by(|dot, kept| {
+            let is_repeated = dot.writer == kept.writer;
+            if is_repeated {
+                kept.counter = kept.counter.max(dot.counter);
+            }
+            is_repeated
+        });
         dots
     }
 

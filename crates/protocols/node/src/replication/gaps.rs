@@ -155,9 +155,9 @@ impl Replica {
     /// keys that have since been reaped from the member table.
     fn writers_with_ended_generations(&self, cx: &Context) -> Vec<NodeId> {
         let mut writers = cx.members.departed_or_restarted();
-        for (writer, log) in self.store.state().changed_logs(NodeId(0), NodeId(u32::MAX)) {
-            if !cx.members.contains(*writer) && !log.is_empty() {
-                writers.push(*writer);
+        for (writer, log) in self.store.state().all_changed_logs() {
+            if !cx.members.contains(writer) && !log.is_empty() {
+                writers.push(writer);
             }
         }
         writers.sort_unstable();

@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use rumormill_protocol::{Dot, NodeId, Time};
+use smallvec::SmallVec;
 
 use crate::util::limits::MAX_DIGEST_ENTRIES;
 
@@ -36,7 +37,7 @@ struct Writes {
     /// The highest announced counter.
     counter: u64,
     /// Peers that announced these writes, in the order we will try them.
-    sources: Vec<Source>,
+    sources: SmallVec<[Source; 1]>,
     /// When the writes were first announced, or when one of them last arrived.
     since: Time,
     check_at: Time,
@@ -218,7 +219,7 @@ impl MissingWrites {
             return None;
         }
         let new =
-            || Writes { counter: 0, sources: Vec::new(), since: now, check_at, stage: Stage::Announced };
+            || Writes { counter: 0, sources: SmallVec::new(), since: now, check_at, stage: Stage::Announced };
         Some(self.by_writer.entry(writer).or_insert_with(new))
     }
 

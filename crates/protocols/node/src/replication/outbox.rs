@@ -89,12 +89,9 @@ impl Replica {
         reason: QueueReason,
     ) {
         self.skip_to(to, unsent.end);
-        let link = cx.links.bit(to);
-        for position in unsent {
-            if let Some(dot) = self.log.deliver_to(position, link) {
-                self.outbox(to).backlog.add(dot, reason);
-            }
-        }
+        self.log.deliver_to(unsent, cx.links.bit(to), |dot| {
+            self.outboxes.get_or_insert_default(to).backlog.add(dot, reason);
+        });
         self.send_backlog(cx, to);
     }
 

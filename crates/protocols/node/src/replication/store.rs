@@ -12,6 +12,7 @@ mod state_page;
 mod tests;
 mod version_list;
 mod writer_log;
+mod writer_table;
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -25,10 +26,7 @@ use self::{
 use crate::{
     patch,
     shared_cache::SharedCache,
-    util::{
-        limits::{COUNTER_BITS, MAX_MEMBERS},
-        writes_hash,
-    },
+    util::limits::{COUNTER_BITS, MAX_MEMBERS},
 };
 
 pub(crate) use self::{
@@ -101,22 +99,25 @@ impl NodeStore {
         }
 
         self.note_patches(writer_entries);
-        let keys = self.key_count(writer);
         let goes_one_by_one = self.shared_cache.is_some() && writer_entries.len() <= SHARED_STEPS_MAX
-            || (JOURNAL_FROM..=MAX_KEYS.saturating_sub(writer_entries.len())).contains(&keys);
+            || (JOURNAL_FROM..=MAX_KEYS.saturating_sub(writer_entries.len()))
+                .contains(&self.key_count(writer));
         if goes_one_by_one && !writer_entries.iter().any(compaction::is_compaction) {
             return writer_entries.iter().map(|write| self.apply_shared(write)).collect();
         }
-        self.apply_by_copy(writer, writer_entries)
+
+        let mut new = vec![false; writer_entries.len()];
+        if let Some(log) = self.copy_with(writer, writer_entries, &mut new) {
+            self.replace(writer, log);
+        }
+        new
     }
 
     /// Applies one write. The first node in the process builds the new log, and the others reuse it.
     fn apply_shared(&mut self, write: &Entry) -> bool {
         let writer = write.dot.writer;
-        let old = self.state.changed_log(writer).cloned();
-        if let Some(old) = &old
-            && let Some(next) = old.after(write)
-        {
+        let successor = self.state.successor(writer);
+        if let Some(next) = successor.and_then(|successor| successor.after(write)) {
             self.replace(writer, next);
             return true;
         }
@@ -124,29 +125,34 @@ impl NodeStore {
             return false;
         }
 
-        let long = old.as_ref().filter(|old| (JOURNAL_FROM..MAX_KEYS).contains(&old.len()));
-        let is_new = match long.and_then(|old| old.appended(write)) {
-            Some(log) => {
-                self.replace(writer, Arc::new(log));
-                true
-            }
-            None => self.apply_by_copy(writer, std::slice::from_ref(write)) == [true],
+        let long = self.state.changed_log(writer).filter(|old| (JOURNAL_FROM..MAX_KEYS).contains(&old.len()));
+        let appended = long.and_then(|old| old.appended(&self.intern_write(write))).map(Arc::new);
+        let Some(next) =
+            appended.or_else(|| self.copy_with(writer, std::slice::from_ref(write), &mut [false]))
+        else {
+            return false;
         };
 
-        if is_new && let Some((old, next)) = old.zip(self.state.changed_log(writer)) {
-            old.set_next(next);
+        if let Some(successor) = successor {
+            successor.set(&next);
         }
-        is_new
+        self.replace(writer, next);
+        true
     }
 
-    fn apply_by_copy(&mut self, writer: NodeId, writer_entries: &[Entry]) -> Vec<bool> {
+    /// Returns a writer's log with these writes applied, unless none is new. Sets `new` for those that are.
+    fn copy_with(
+        &self,
+        writer: NodeId,
+        writer_entries: &[Entry],
+        new: &mut [bool],
+    ) -> Option<Arc<WriterLog>> {
         let before = self.version(writer);
         let mut log = LogBuilder::new(self.state.view(writer), writer_entries.len());
         let mut version = before;
         let mut has_compacted = false;
-        let mut new = vec![false; writer_entries.len()];
 
-        for (entry, new) in writer_entries.iter().zip(&mut new) {
+        for (entry, new) in writer_entries.iter().zip(new) {
             // Compaction scans the whole log, so allow only one marker per message.
             let is_marker = compaction::is_compaction(entry);
             if entry.dot.counter <= version
@@ -159,15 +165,12 @@ impl NodeStore {
             if is_marker {
                 log.change(|log| log.retain(|earlier| compaction::keeps(entry, earlier)));
             }
-            log.push(entry.clone());
+            log.push(self.intern_write(entry));
             version = entry.dot.counter;
             *new = true;
         }
 
-        if version > before {
-            self.replace_entries(writer, self.without_old_patches(log.finish()));
-        }
-        new
+        (version > before).then(|| self.intern_log(self.without_old_patches(log.finish())))
     }
 
     /// Inserts writes that are below our version but still the latest for their keys, and returns their dots
@@ -200,7 +203,7 @@ impl NodeStore {
         let added: Vec<Dot> =
             log.iter().map(|entry| entry.dot).filter(|dot| skipped.contains_key(dot)).collect();
         if !added.is_empty() {
-            self.replace_entries(writer, log);
+            self.replace(writer, self.intern_log(log));
         }
         added
     }
@@ -211,7 +214,7 @@ impl NodeStore {
         let kept: Vec<Entry> = log.iter().filter(|entry| !expires(entry, generation)).cloned().collect();
         if kept.len() < log.len() && self.version(writer) >> COUNTER_BITS <= u64::from(generation) {
             self.has_expired_writes = true;
-            self.replace_entries(writer, kept);
+            self.replace(writer, self.intern_log(kept));
         }
     }
 
@@ -381,11 +384,7 @@ impl NodeStore {
     pub(crate) fn update_index(&mut self, index: &mut KeyIndex) -> Vec<u64> {
         let indexed_logs = self.indexed_logs.replace(BTreeMap::new()).unwrap_or_else(|| {
             *index = self.state.boot().map(|boot| KeyIndex::new(boot.items())).unwrap_or_default();
-            self.state
-                .changed_logs(NodeId(0), NodeId(u32::MAX))
-                .iter()
-                .map(|(writer, _)| (*writer, None))
-                .collect()
+            self.state.all_changed_logs().map(|(writer, _)| (writer, None)).collect()
         });
 
         let mut toggled = Vec::new();
@@ -406,12 +405,15 @@ impl NodeStore {
         toggled
     }
 
-    fn replace_entries(&mut self, writer: NodeId, entries: Vec<Entry>) {
-        let log = match &self.shared_cache {
+    fn intern_write(&self, write: &Entry) -> Entry {
+        self.shared_cache.as_ref().map_or_else(|| write.clone(), |shared_cache| shared_cache.write(write))
+    }
+
+    fn intern_log(&self, entries: Vec<Entry>) -> Arc<WriterLog> {
+        match &self.shared_cache {
             Some(shared_cache) => shared_cache.log(entries),
             None => Arc::new(WriterLog::new(entries)),
-        };
-        self.replace(writer, log);
+        }
     }
 
     fn replace(&mut self, writer: NodeId, log: Arc<WriterLog>) {
@@ -430,11 +432,7 @@ impl NodeStore {
             indexed_logs.entry(writer).or_insert_with(|| self.state.changed_log(writer).cloned());
         }
 
-        let old = match self.state.changed_log(writer) {
-            Some(old) => old.state_hash(),
-            None => writes_hash(self.state.warm_boot_log(writer)),
-        };
-        self.hash = self.hash.wrapping_sub(old).wrapping_add(log.state_hash());
+        self.hash = self.hash.wrapping_sub(self.state.state_hash(writer)).wrapping_add(log.state_hash());
         self.state.replace(writer, log);
     }
 }

@@ -5,13 +5,19 @@ use std::collections::{BTreeMap, VecDeque};
 use rumormill_protocol::{Dot, Entry, NodeId};
 
 use crate::{
-    replication::{batches::approximate_bytes, store::NodeStore},
+    replication::{
+        batches::{ENTRY_OVERHEAD_BYTES, approximate_bytes},
+        store::NodeStore,
+    },
     util::limits::CHUNK_BYTES,
     wire::Body,
 };
 
 /// Round-robin quantum per writer. At each hop, a write may have to wait for every other writer's turn.
 const TURN_BYTES: usize = 512;
+
+/// Maximum capacity retained by an empty queue, so that a burst doesn't pin memory.
+const RETAINED_CAPACITY: usize = 32;
 
 /// Writes queued for one peer.
 ///
@@ -134,12 +140,16 @@ impl Backlog {
                 }
             };
 
+            if self.order.is_empty() {
+                self.order.shrink_to(RETAINED_CAPACITY);
+            }
             return Some((body, batch.bytes));
         }
     }
 
     /// Fills `batch` from the front of the queue, for as long as the entries have this `reason`.
     fn fill(&mut self, reason: QueueReason, store: &NodeStore, bytes_max: usize, batch: &mut Batch) {
+        batch.entries.reserve(self.order.len().min(bytes_max / ENTRY_OVERHEAD_BYTES));
         while batch.bytes < bytes_max && self.front_has(reason) {
             self.take_front(store, bytes_max, batch);
         }

@@ -8,8 +8,10 @@ use std::{
 use rumormill_protocol::{NodeId, WarmBoot, is_multi_writer};
 
 use super::{
-    key_index::WarmBootItems, state_page::WarmBootPage, version_list::WarmBootVersions,
-    writer_log::writes_bytes_max,
+    key_index::WarmBootItems,
+    state_page::WarmBootPage,
+    version_list::WarmBootVersions,
+    writer_log::{Successor, writes_bytes_max},
 };
 use crate::{
     membership::{MemberState, state_hash},
@@ -28,6 +30,8 @@ pub(crate) struct WarmBootState {
     pub(crate) state_hash: u64,
     /// Whether any key is shared.
     pub(crate) has_shared_keys: bool,
+    /// Indexed by writer.
+    pub(super) logs: Box<[LogSummary]>,
     /// The state split into message-sized pages.
     pages: OnceLock<Vec<WarmBootPage>>,
     /// Maximum encoded size of each log, indexed by writer.
@@ -37,17 +41,35 @@ pub(crate) struct WarmBootState {
     items: OnceLock<Arc<WarmBootItems>>,
 }
 
+/// What applying a writer's first write needs to know about its log, without having to read the entries.
+#[derive(Debug)]
+pub(super) struct LogSummary {
+    pub(super) version: u64,
+    pub(super) state_hash: u64,
+    pub(super) successor: Successor,
+}
+
 impl WarmBootState {
     pub(crate) fn new(warm: &Arc<WarmBoot>) -> Self {
         let alive = MemberState::first_of_generation(0);
         let members = warm.members.iter().map(|contact| state_hash(contact.id, alive));
-        let state_hash = writes_hash(&warm.entries);
+
+        let writers = warm.entries.last().map_or(0, |entry| entry.dot.writer.0 + 1);
+        let summarize = |writer| LogSummary {
+            version: warm.version(writer),
+            state_hash: writes_hash(warm.log(writer)),
+            successor: Successor::default(),
+        };
+        let logs: Box<[_]> = (0..writers).map(NodeId).map(summarize).collect();
+        let state_hash = logs.iter().map(|log| log.state_hash).fold(0, u64::wrapping_add);
+
         Self {
             warm: Arc::clone(warm),
             initial_members_hash: mix2(initial_members_hash(warm), state_hash),
             members_hash: members.fold(0, u64::wrapping_add),
             state_hash,
             has_shared_keys: warm.entries.iter().any(|entry| is_multi_writer(&entry.key)),
+            logs,
             pages: OnceLock::new(),
             log_bytes_max: OnceLock::new(),
             digest: OnceLock::new(),
@@ -66,7 +88,7 @@ impl WarmBootState {
     /// Maximum encoded size of a writer's log.
     pub(super) fn log_bytes_max(&self, writer: NodeId) -> usize {
         let lengths = self.log_bytes_max.get_or_init(|| {
-            (0..self.writer_id_limit() as u32)
+            (0..self.logs.len() as u32)
                 .map(|number| writes_bytes_max(self.warm.log(NodeId(number))))
                 .collect()
         });
@@ -75,7 +97,7 @@ impl WarmBootState {
 
     /// The highest writer ID plus one.
     pub(crate) fn writer_id_limit(&self) -> usize {
-        self.warm.entries.last().map_or(0, |entry| entry.dot.writer.index() + 1)
+        self.logs.len()
     }
 
     pub(super) fn items(&self) -> Arc<WarmBootItems> {

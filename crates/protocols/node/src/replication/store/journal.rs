@@ -142,6 +142,13 @@ impl<'a> LogView<'a> {
 
     /// The first position with at least this counter.
     fn position(self, counter: u64) -> usize {
+        // Most lookups are for the latest write.
+        if let Some(last) = self.end().checked_sub(1)
+            && self.at(last).is_some_and(|entry| entry.dot.counter == counter)
+        {
+            return last;
+        }
+
         match self
             .slots
             .partition_point(|slot| slot.get().is_some_and(|(entry, _)| entry.dot.counter < counter))

@@ -4,14 +4,17 @@ use std::{borrow::Cow, sync::Arc};
 
 use rumormill_protocol::{Dot, Entry, NodeId, StoredState};
 
-use super::{WarmBootState, WriterLog, journal::LogView};
+use super::{
+    WarmBootState, WriterLog, boot::LogSummary, journal::LogView, writer_log::Successor,
+    writer_table::WriterTable,
+};
 
 /// A node's state at one instant: the warm boot's logs, overlaid with those changed since. Cloning is O(1).
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Snapshot {
     boot: Option<Arc<WarmBootState>>,
-    /// Sorted by writer. An empty log masks a warm boot log that has expired.
-    changed: Arc<Vec<(NodeId, Arc<WriterLog>)>>,
+    /// An empty log masks a warm boot log that has expired.
+    changed: Arc<WriterTable<Arc<WriterLog>>>,
 }
 
 impl Snapshot {
@@ -33,10 +36,7 @@ impl Snapshot {
 
     /// Returns a writer's current writes in counter order.
     pub(crate) fn log(&self, writer: NodeId) -> &[Entry] {
-        match self.index(writer) {
-            Ok(index) => &self.changed[index].1,
-            Err(_) => self.warm_boot_log(writer),
-        }
+        self.changed_log(writer).map_or_else(|| self.warm_boot_log(writer), |log| log)
     }
 
     /// The log that a writer had in the warm boot.
@@ -45,8 +45,9 @@ impl Snapshot {
     }
 
     /// The log of a writer, if it has changed since the warm boot.
+    #[inline]
     pub(crate) fn changed_log(&self, writer: NodeId) -> Option<&Arc<WriterLog>> {
-        self.index(writer).ok().map(|index| &self.changed[index].1)
+        self.changed.get(writer)
     }
 
     /// Returns a write, unless it has been superseded.
@@ -61,23 +62,45 @@ impl Snapshot {
     }
 
     /// The counter of a writer's last write.
+    #[inline]
     pub(crate) fn version(&self, writer: NodeId) -> u64 {
-        match self.index(writer) {
-            Ok(index) => self.changed[index].1.version(),
-            Err(_) => self.boot.as_ref().map_or(0, |boot| boot.warm.version(writer)),
+        match self.changed_log(writer) {
+            Some(log) => log.version(),
+            None => self.boot_summary(writer).map_or(0, |log| log.version),
         }
+    }
+
+    /// A writer's contribution to the state hash.
+    pub(super) fn state_hash(&self, writer: NodeId) -> u64 {
+        match self.changed_log(writer) {
+            Some(log) => log.state_hash(),
+            None => self.boot_summary(writer).map_or(0, |log| log.state_hash),
+        }
+    }
+
+    /// The successor of a writer's current log, unless the writer is unknown.
+    pub(super) fn successor(&self, writer: NodeId) -> Option<&Successor> {
+        match self.changed_log(writer) {
+            Some(log) => Some(&log.successor),
+            None => self.boot_summary(writer).map(|log| &log.successor),
+        }
+    }
+
+    #[inline]
+    pub(super) fn boot_summary(&self, writer: NodeId) -> Option<&LogSummary> {
+        self.boot.as_ref()?.logs.get(writer.index())
     }
 
     /// Returns the version vector, sorted by writer.
     pub(crate) fn version_vector(&self) -> Vec<(NodeId, u64)> {
         let mut boot = self.boot.as_ref().map_or(&[][..], |boot| boot.digest().versions());
-        let mut versions = Vec::with_capacity(boot.len().max(self.changed.len()));
-        for (writer, log) in self.changed.iter() {
+        let mut versions = Vec::with_capacity(boot.len());
+        for (writer, log) in self.all_changed_logs() {
             let (unchanged, rest) =
-                boot.split_at(boot.iter().take_while(|(other, _)| other < writer).count());
+                boot.split_at(boot.iter().take_while(|(other, _)| *other < writer).count());
             versions.extend_from_slice(unchanged);
-            versions.push((*writer, log.version()));
-            boot = &rest[usize::from(rest.first().is_some_and(|(other, _)| other == writer))..];
+            versions.push((writer, log.version()));
+            boot = &rest[usize::from(rest.first().is_some_and(|(other, _)| *other == writer))..];
         }
 
         versions.extend_from_slice(boot);
@@ -88,20 +111,26 @@ impl Snapshot {
     /// Replaces a writer's log without affecting existing clones.
     #[inline]
     pub(crate) fn replace(&mut self, writer: NodeId, log: Arc<WriterLog>) {
-        let lookup = self.index(writer);
         let is_gone = log.is_empty() && self.warm_boot_log(writer).is_empty();
         let changed = Arc::make_mut(&mut self.changed);
-        match lookup {
-            Ok(index) if is_gone => drop(changed.remove(index)),
-            Ok(index) => changed[index].1 = log,
-            Err(index) => changed.insert(index, (writer, log)),
+        if is_gone {
+            changed.remove(writer);
+        } else {
+            changed.insert(writer, log);
         }
     }
 
     /// Returns the logs of writers in `first..end` that have changed since the warm boot.
-    pub(crate) fn changed_logs(&self, first: NodeId, end: NodeId) -> &[(NodeId, Arc<WriterLog>)] {
-        let later = &self.changed[self.changed.partition_point(|(writer, _)| *writer < first)..];
-        &later[..later.partition_point(|(writer, _)| *writer < end)]
+    pub(crate) fn changed_logs(
+        &self,
+        first: NodeId,
+        end: NodeId,
+    ) -> impl Iterator<Item = (NodeId, &Arc<WriterLog>)> {
+        self.changed.range(first..end)
+    }
+
+    pub(crate) fn all_changed_logs(&self) -> impl Iterator<Item = (NodeId, &Arc<WriterLog>)> {
+        self.changed_logs(NodeId(0), NodeId(u32::MAX))
     }
 
     /// Returns the [changed logs](Self::changed_logs) that don't share an allocation with `other`'s. Nodes in
@@ -111,13 +140,14 @@ impl Snapshot {
         other: &Self,
         first: NodeId,
         end: NodeId,
-    ) -> impl Iterator<Item = &'a (NodeId, Arc<WriterLog>)> {
+    ) -> impl Iterator<Item = (NodeId, &'a Arc<WriterLog>)> {
         let mut others = other.changed_logs(first, end);
-        self.changed_logs(first, end).iter().filter(move |(writer, log)| {
-            while let [(other_writer, other_log), rest @ ..] = others
+        let mut next = others.next();
+        self.changed_logs(first, end).filter(move |&(writer, log)| {
+            while let Some((other_writer, other_log)) = next
                 && other_writer <= writer
             {
-                others = rest;
+                next = others.next();
                 if other_writer == writer {
                     return !Arc::ptr_eq(log, other_log);
                 }
@@ -128,7 +158,7 @@ impl Snapshot {
 
     /// Returns the nonempty logs of writers in `first..end`, in order.
     pub(crate) fn logs(&self, first: NodeId, end: NodeId) -> impl Iterator<Item = (NodeId, &[Entry])> + '_ {
-        let changed = self.changed_logs(first, end).iter().map(|(writer, log)| (*writer, &log[..]));
+        let changed = self.changed_logs(first, end).map(|(writer, log)| (writer, &log[..]));
         let boot = self.boot.as_ref().map_or(&[][..], |boot| boot.warm.logs(first, end));
         let boot_logs = boot.chunk_by(|previous, next| previous.dot.writer == next.dot.writer);
         overlay(boot_logs.map(|log| (log[0].dot.writer, log)), changed).filter(|(_, log)| !log.is_empty())
@@ -136,12 +166,9 @@ impl Snapshot {
 
     /// Exposes all logs to a reader, such as the harness when it compares replicas.
     pub(crate) fn stored_state(&self) -> StoredState<'_> {
-        let logs = self.changed.iter().map(|(writer, log)| (*writer, Cow::Borrowed(log.decoded()))).collect();
+        let logs =
+            self.all_changed_logs().map(|(writer, log)| (writer, Cow::Borrowed(log.decoded()))).collect();
         StoredState { boot: self.boot.as_ref().map(|boot| &boot.warm), logs }
-    }
-
-    fn index(&self, writer: NodeId) -> Result<usize, usize> {
-        self.changed.binary_search_by_key(&writer, |(changed, _)| *changed)
     }
 }
 

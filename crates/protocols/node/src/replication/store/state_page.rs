@@ -96,15 +96,17 @@ impl Snapshot {
         let boot = self.boot().map_or(&alone[..], |boot| boot.pages());
 
         let mut ranges = Vec::with_capacity(boot.len());
-        let mut later = self.changed_logs(NodeId(0), NodeId(u32::MAX));
+        let mut changed = self.all_changed_logs().peekable();
         for page in boot {
-            let (changed, rest) =
-                later.split_at(later.iter().take_while(|(writer, _)| *writer < page.end).count());
-            later = rest;
+            let mut changed_logs = 0;
+            let mut grown = 0;
+            let mut shrunk = 0;
+            while let Some((writer, log)) = changed.next_if(|(writer, _)| *writer < page.end) {
+                changed_logs += 1;
+                grown += log.bytes_max();
+                shrunk += self.boot().map_or(0, |boot| boot.log_bytes_max(writer));
+            }
 
-            let (grown, shrunk) = changed.iter().fold((0, 0), |(grown, shrunk), (writer, log)| {
-                (grown + log.bytes_max(), shrunk + self.boot().map_or(0, |boot| boot.log_bytes_max(*writer)))
-            });
             let bytes_max = page.bytes_max + grown - shrunk;
             let from = start_of(page.first);
             let to = start_of(page.end);
@@ -115,7 +117,7 @@ impl Snapshot {
                     from,
                     to,
                     bytes_max,
-                    needs_estimate: changed.len() > FEW_CHANGED_LOGS,
+                    needs_estimate: changed_logs > FEW_CHANGED_LOGS,
                     changed_bytes: Some(grown + shrunk),
                 }),
                 _ => self.divide(from, to, &mut ranges),
@@ -138,7 +140,7 @@ impl Snapshot {
     }
 
     fn divided_range(&self, from: Dot, to: Dot, bytes_max: usize) -> PageRange {
-        let changed_logs = self.changed_logs(from.writer, end_of(to)).len();
+        let changed_logs = self.changed_logs(from.writer, end_of(to)).count();
         PageRange {
             from,
             to,
@@ -244,9 +246,9 @@ impl StatePage {
             bytes += new.context_id_bytes(id_encoding) + new.bytes();
 
             // Usually neither log mentions other members, so we can avoid reading the old one.
-            let old_bytes = boot.log_bytes_max(*writer);
+            let old_bytes = boot.log_bytes_max(writer);
             if has_contexts || old_bytes == 0 || new.is_empty() {
-                let old = state.warm_boot_log(*writer);
+                let old = state.warm_boot_log(writer);
                 bytes += writer_bytes(id_encoding, new);
                 bytes -=
                     writer_bytes(id_encoding, old) + context_id_bytes(id_encoding, old) + writes_bytes(old);
@@ -317,7 +319,7 @@ impl StatePage {
             let pages = boot.pages();
             pages[pages.partition_point(|page| page.first <= from.writer) - 1].content_hash(&boot.warm)
         });
-        let changed = state.changed_logs(from.writer, end_of(*to)).iter();
+        let changed = state.changed_logs(from.writer, end_of(*to));
         let changed = changed
             .map(|(writer, log)| mix2(u64::from(writer.0), log.content_hash()))
             .fold(0, u64::wrapping_add);

@@ -117,11 +117,11 @@ impl VersionList {
             return None;
         }
 
-        let logs = state.changed_logs(NodeId(0), NodeId(u32::MAX));
-        let mut changes = Vec::with_capacity(logs.len());
+        let logs = state.all_changed_logs();
+        let mut changes = Vec::with_capacity(logs.size_hint().1.unwrap_or(0));
         for (writer, log) in logs {
             let change = VersionChange {
-                before: start.by_writer.get(writer.index()).copied().unwrap_or(0),
+                before: state.boot_summary(writer).map_or(0, |log| log.version),
                 now: log.version(),
             };
             if change.before == 0 || change.now < change.before {
@@ -172,8 +172,6 @@ impl fmt::Debug for VersionList {
 #[derive(Debug)]
 pub(crate) struct WarmBootVersions {
     versions: Vec<(NodeId, u64)>,
-    /// Versions indexed by writer. Unlike the warm boot's entries, this fits in the CPU cache.
-    by_writer: Vec<u64>,
     lowest_version: u64,
     /// The number of writers whose version differs from that of the previous writer.
     version_transitions: usize,
@@ -199,7 +197,6 @@ impl WarmBootVersions {
         let version_transitions = versions.windows(2).filter(|pair| pair[0].1 != pair[1].1).count();
 
         Self {
-            by_writer: (0..initial_count).map(|writer| warm.version(NodeId(writer))).collect(),
             version_transitions,
             are_initial_members: versions.last().is_none_or(|(writer, _)| writer.0 < initial_count),
             versions,

@@ -9,7 +9,7 @@ use std::{
 
 use rumormill_protocol::{Entry, Key, varint_len};
 
-use super::journal::{Journal, LogView};
+use super::journal::{Journal, LogView, are_equal};
 use crate::{
     patch,
     util::writes_hash,
@@ -30,17 +30,32 @@ pub(crate) struct WriterLog {
     hash: u64,
     content_hash: OnceLock<u64>,
     /// The writes with their patches applied, or `None` if there are no patches.
-    decoded: OnceLock<Option<Box<[Entry]>>>,
-    /// The log that another node in this process got by applying one more write, for others to reuse.
-    next: Mutex<Weak<Self>>,
+    decoded: OnceLock<Option<Arc<[Entry]>>>,
+    pub(super) successor: Successor,
+}
+
+/// The log that another node in this process got by applying one more write, for others to reuse.
+#[derive(Debug, Default)]
+pub(super) struct Successor(Mutex<Weak<WriterLog>>);
+
+impl Successor {
+    /// Returns the log if it is the result of applying `write`.
+    pub(super) fn after(&self, write: &Entry) -> Option<Arc<WriterLog>> {
+        let next = self.0.lock().unwrap_or_else(PoisonError::into_inner).upgrade()?;
+        are_equal((next.last()?, write)).then_some(next)
+    }
+
+    pub(super) fn set(&self, next: &Arc<WriterLog>) {
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Arc::downgrade(next);
+    }
 }
 
 #[derive(Debug)]
 enum Storage {
     /// Contiguous entries, and the journal shared by later versions.
-    Base { entries: Box<[Entry]>, journal: OnceLock<Arc<Journal>> },
+    Base { entries: Arc<[Entry]>, journal: OnceLock<Arc<Journal>> },
     /// `base` plus the first `writes` journal entries. `joined` is a lazily built contiguous copy.
-    Appended { base: Arc<WriterLog>, journal: Arc<Journal>, writes: usize, joined: OnceLock<Box<[Entry]>> },
+    Appended { base: Arc<WriterLog>, journal: Arc<Journal>, writes: usize, joined: OnceLock<Arc<[Entry]>> },
 }
 
 impl WriterLog {
@@ -56,7 +71,7 @@ impl WriterLog {
             storage: Storage::Base { entries: entries.into(), journal: OnceLock::new() },
             content_hash: OnceLock::new(),
             decoded: OnceLock::new(),
-            next: Mutex::default(),
+            successor: Successor::default(),
         }
     }
 
@@ -92,7 +107,7 @@ impl WriterLog {
             hash: self.hash.wrapping_add(writes_hash(added)),
             content_hash: OnceLock::new(),
             decoded: OnceLock::new(),
-            next: Mutex::default(),
+            successor: Successor::default(),
         };
 
         for removed in LogView::with_journal(base, journal, writes + 1).last_replaced() {
@@ -144,17 +159,6 @@ impl WriterLog {
         self.view().iter().next_back()
     }
 
-    /// Returns the cached result of applying `write`, if any.
-    pub(crate) fn after(&self, write: &Entry) -> Option<Arc<Self>> {
-        let next = self.next.lock().unwrap_or_else(PoisonError::into_inner).upgrade()?;
-        (next.last() == Some(write)).then_some(next)
-    }
-
-    /// Caches this log's successor for [`after`](Self::after).
-    pub(crate) fn set_next(&self, next: &Arc<Self>) {
-        *self.next.lock().unwrap_or_else(PoisonError::into_inner) = Arc::downgrade(next);
-    }
-
     /// Encoded size, excluding member IDs.
     pub(crate) const fn bytes(&self) -> usize {
         self.bytes
@@ -181,9 +185,16 @@ impl WriterLog {
     }
 
     /// The writes as a reader sees them.
-    pub(crate) fn decoded(&self) -> &[Entry] {
+    pub(crate) fn decoded(&self) -> &Arc<[Entry]> {
         let decode = || self.iter().any(|entry| patch::is_patch(&entry.key)).then(|| patch::apply_all(self));
-        self.decoded.get_or_init(decode).as_deref().unwrap_or(self)
+        self.decoded.get_or_init(decode).as_ref().unwrap_or_else(|| self.entries())
+    }
+
+    fn entries(&self) -> &Arc<[Entry]> {
+        match &self.storage {
+            Storage::Base { entries, .. } => entries,
+            Storage::Appended { joined, .. } => joined.get_or_init(|| self.view().iter().cloned().collect()),
+        }
     }
 
     /// A hash of all writes.
@@ -255,7 +266,9 @@ impl LogBuilder {
     }
 
     pub(crate) fn finish(self) -> Vec<Entry> {
-        self.entries.into_iter().flatten().collect()
+        let mut entries = Vec::with_capacity(self.len());
+        entries.extend(self.entries.into_iter().flatten());
+        entries
     }
 }
 
@@ -264,10 +277,7 @@ impl Deref for WriterLog {
     type Target = [Entry];
 
     fn deref(&self) -> &[Entry] {
-        match &self.storage {
-            Storage::Base { entries, .. } => entries,
-            Storage::Appended { joined, .. } => joined.get_or_init(|| self.view().iter().cloned().collect()),
-        }
+        self.entries()
     }
 }
 

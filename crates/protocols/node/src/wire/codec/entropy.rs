@@ -16,6 +16,17 @@ const VALUE_BYTES_MIN: usize = 64;
 /// Maximum number of value bytes sampled.
 const SAMPLES: usize = 256;
 
+/// Each sample's offset within its stride, as a fraction of 2³².
+static JITTER: [u32; SAMPLES] = {
+    let mut offsets = [0; SAMPLES];
+    let mut sample = 0;
+    while sample < SAMPLES {
+        offsets[sample] = (mix(sample as u64) >> 32) as u32;
+        sample += 1;
+    }
+    offsets
+};
+
 /// Standard deviations above the expected collision count that still pass as random.
 const DEVIATIONS_MAX: usize = 4;
 
@@ -60,7 +71,7 @@ const fn position(sample: usize, value_bytes: usize) -> usize {
         return sample;
     }
     let stride = (value_bytes / SAMPLES) as u64;
-    let offset = ((mix(sample as u64) >> 32) * stride) >> 32;
+    let offset = (JITTER[sample] as u64 * stride) >> 32;
     sample * value_bytes / SAMPLES + offset as usize
 }
 

@@ -63,6 +63,7 @@ pub(super) fn sizes(message: &Message) -> MessageSizes {
 
 impl Body {
     /// The encoded size, without the header and compression.
+    #[inline(always)]
     pub(crate) fn bytes(&self, id_encoding: IdEncoding) -> usize {
         if let Body::FullState(part) = self {
             return part.bytes(id_encoding);
