@@ -31,9 +31,9 @@ const DELIVERY_KEPT_SECONDS: f64 = 10.0;
 /// Per-write overhead on top of the value. Each write is stored once per process.
 const ENTRY_BYTES: f64 = 120.0;
 /// Memory per node for each writer from which it received writes: an id and a reference.
-const LEARNED_BYTES: f64 = 16.0;
+const LEARNED_BYTES: f64 = 12.0;
 /// Memory per node for each applied write in its log.
-const APPLIED_BYTES: f64 = 24.0;
+const APPLIED_BYTES: f64 = 10.0;
 /// The maximum number of writes in this log.
 const APPLIED_MAX: f64 = 8_192.0;
 

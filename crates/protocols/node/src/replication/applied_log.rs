@@ -4,7 +4,8 @@ use std::{collections::VecDeque, ops::Range};
 
 use rumormill_protocol::{Dot, NodeId};
 
-use crate::node::LinkSet;
+use super::store::generation_of;
+use crate::{node::LinkSet, util::limits::COUNTER_BITS};
 
 /// Maximum log length. A neighbor that falls further behind has to resync with a digest.
 pub(super) const CAPACITY: usize = 8192;
@@ -14,45 +15,34 @@ const LOOK_BACK: usize = 256;
 
 /// Writes in the order we applied them, each with the connections whose peers are known to have it. Positions
 /// start at 0 and remain valid as old entries are evicted.
+///
+/// In a large cluster, this is a node's largest allocation. It is therefore stored in columns, and those that
+/// few nodes need stay empty until then.
 #[derive(Debug, Default)]
 pub(crate) struct AppliedLog {
-    writes: VecDeque<PackedDot>,
-    /// Each write's [`LinkSet`], split into columns. A column stays empty until one of its connections is
-    /// used, and most nodes only need the first.
+    /// Each write's writer and the lower half of its counter.
+    writes: VecDeque<(NodeId, u32)>,
+    /// The upper halves, once a restarted writer has written.
+    generations: VecDeque<u32>,
+    /// Each write's [`LinkSet`], with 16 connections per column.
     links: [VecDeque<u16>; (LinkSet::BITS / u16::BITS) as usize],
     first: u64,
-}
-
-/// A [`Dot`] without padding. In a large cluster, the log is a node's largest allocation.
-#[derive(Clone, Copy, Debug)]
-#[repr(Rust, packed(4))]
-struct PackedDot {
-    writer: NodeId,
-    counter: u64,
-}
-
-impl PackedDot {
-    const fn unpack(self) -> Dot {
-        Dot { writer: self.writer, counter: self.counter }
-    }
 }
 
 impl AppliedLog {
     /// Appends a write that arrived on `source`.
     pub(crate) fn push(&mut self, dot: Dot, source: LinkSet) {
-        let is_full = self.writes.len() >= CAPACITY;
-        if is_full {
-            self.writes.pop_front();
-            self.first += 1;
+        let generation = generation_of(dot);
+        if generation > 0 || !self.generations.is_empty() {
+            self.generations.resize(self.writes.len(), 0);
+            push_bounded(&mut self.generations, generation);
         }
-        self.writes.push_back(PackedDot { writer: dot.writer, counter: dot.counter });
-
         for column in self.links.iter_mut().filter(|column| !column.is_empty()) {
-            if is_full {
-                column.pop_front();
-            }
-            column.push_back(0);
+            push_bounded(column, 0);
         }
+
+        self.first += u64::from(self.writes.len() == CAPACITY);
+        push_bounded(&mut self.writes, (dot.writer, dot.counter as u32));
         self.mark(self.writes.len() - 1, source);
     }
 
@@ -73,9 +63,11 @@ impl AppliedLog {
 
     /// Records that the peer on `source` has a write, because it sent us a duplicate.
     pub(crate) fn record_duplicate(&mut self, dot: Dot, source: LinkSet) {
-        let mut recent = self.writes.iter().rev().take(LOOK_BACK);
-        if let Some(age) = recent.position(|known| known.unpack() == dot) {
-            self.mark(self.writes.len() - 1 - age, source);
+        let mut recent = self.writes.iter().enumerate().rev().take(LOOK_BACK);
+        if let Some((index, _)) =
+            recent.find(|&(index, &write)| join(write, self.generations.get(index)) == dot)
+        {
+            self.mark(index, source);
         }
     }
 
@@ -129,8 +121,10 @@ impl AppliedLog {
         let indexes = index(positions.start)..index(positions.end);
         let (column, bit) = self.locate(link);
 
-        let writes = self.writes.range(indexes.clone()).zip(self.links[column].range_mut(indexes));
-        (writes.filter(move |(_, links)| **links & bit == 0).map(|(dot, links)| (dot.unpack(), links)), bit)
+        let Self { writes, generations, links, .. } = self;
+        let links = (indexes.start..).zip(links[column].range_mut(indexes));
+        let unknown = links.filter(move |(_, links)| **links & bit == 0);
+        (unknown.map(|(index, links)| (join(writes[index], generations.get(index)), links)), bit)
     }
 
     #[inline]
@@ -149,6 +143,18 @@ impl AppliedLog {
         }
         (column as usize, (link >> (column * u16::BITS)) as u16)
     }
+}
+
+fn push_bounded<T>(column: &mut VecDeque<T>, value: T) {
+    if column.len() == CAPACITY {
+        column.pop_front();
+    }
+    column.push_back(value);
+}
+
+fn join((writer, sequence): (NodeId, u32), generation: Option<&u32>) -> Dot {
+    let generation = u64::from(generation.copied().unwrap_or(0));
+    Dot { writer, counter: generation << COUNTER_BITS | u64::from(sequence) }
 }
 
 #[cfg(test)]
@@ -182,7 +188,8 @@ mod tests {
     }
 
     #[test]
-    fn all_connections_are_tracked_separately_across_evictions() {
+    fn columns_that_start_late_stay_aligned_across_evictions() {
+        let dot = |counter| dot(if counter % 3_000 == 2_999 { u64::MAX - counter } else { counter });
         let mut log = AppliedLog::default();
         let source = |counter: u64| 1 << (counter / 150 % 64);
         for counter in 0..CAPACITY as u64 + 2_000 {

@@ -1,3 +1,5 @@
+use std::collections::BTreeSet;
+
 use proptest::prelude::*;
 use rumormill_protocol::WarmBoot;
 
@@ -246,5 +248,40 @@ proptest! {
                 prefix = prefix.child(digit).expect("at most 15 digits");
             }
         }
+    }
+}
+
+/// Each node skips a different write, so no two logs are equal.
+#[test]
+fn nodes_with_different_logs_share_their_values() {
+    for batch_size in [1, 50] {
+        let cache = Arc::new(SharedCache::default());
+        let stores = [1, 150, 299].map(|skipped| {
+            let counters = (1..=300).filter(|counter| *counter != skipped);
+            let decoded: Vec<_> = counters.map(|counter| entry(0, counter, &counter.to_string())).collect();
+
+            let mut store = NodeStore::new(Some(Arc::clone(&cache)));
+            for batch in decoded.chunks(batch_size) {
+                store.apply(batch);
+            }
+            assert_eq!(all(&store), decoded);
+            store
+        });
+
+        let values: BTreeSet<_> = stores.iter().flat_map(all).map(|entry| entry.value.as_ptr()).collect();
+        assert_eq!(values.len(), 300);
+    }
+}
+
+/// Otherwise the final check couldn't see that they have diverged.
+#[test]
+fn sharing_does_not_hide_a_corrupted_value() {
+    let cache = Arc::new(SharedCache::default());
+    let boot = warm();
+    for value in [1, 2, 1] {
+        let mut store = NodeStore::new(Some(Arc::clone(&cache)));
+        store.load(Arc::clone(&boot));
+        store.apply(&[Entry { value: Arc::from([value]), ..entry(0, 3, "a") }]);
+        assert_eq!(*store.log(NodeId(0))[1].value, [value]);
     }
 }
