@@ -141,7 +141,7 @@ fn a_lower_bound_is_never_shown_as_an_event_that_happened() {
         fault = [{ at = "5s", kind = "crash", nodes = 3 }]
     "#;
     let text = simulate(dir.path(), crash, "");
-    assert!(text.contains("agreement p50 > "), "{text}");
+    assert!(text.contains("decision p50 > "), "{text}");
 }
 
 #[test]

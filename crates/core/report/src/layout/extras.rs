@@ -15,7 +15,7 @@ enum Rule {
 const NONZERO: Rule = Rule::Above(0.0);
 
 /// Each metric, the two lines of its heading, and its rule.
-const EXTRAS: [(Metric, [&str; 2], Rule); 23] = [
+const EXTRAS: [(Metric, [&str; 2], Rule); 27] = [
     (metric::CATCH_UP, ["catch-up", "time p50"], Rule::Measured),
     (metric::CATCH_UP_BYTES, ["catch-up", "bytes p50"], Rule::Measured),
     (metric::SUPERSEDED, ["superseded", "writes"], Rule::Above(0.05)),
@@ -38,7 +38,11 @@ const EXTRAS: [(Metric, [&str; 2], Rule); 23] = [
     (metric::PARTITION, ["partition", "detected"], Rule::Measured),
     (metric::RECOVERY, ["membership", "recovery"], Rule::Measured),
     (metric::ELECTION_LATENCY, ["new leader", "p50"], Rule::Measured),
-    (metric::DECISION, ["agreement", "p50"], Rule::Measured),
+    (metric::TWO_LEADERS, ["time with", "two leaders"], NONZERO),
+    (metric::DECISION, ["decision", "p50"], Rule::Measured),
+    (metric::CONFLICTS, ["conflicting", "write pairs"], NONZERO),
+    (metric::CONFLICTS_MISSED, ["missed", "conflicts"], NONZERO),
+    (metric::CONFLICTS_SPURIOUS, ["spurious", "conflicts"], NONZERO),
 ];
 
 /// The extra metrics of these rows, with their headings.
