@@ -145,8 +145,10 @@ fn an_exhausted_budget_gives_an_undecided_outcome() {
 
 #[test]
 #[ignore = "takes a minute"]
-fn all_planted_bugs_are_found() {
-    for &bug in Bug::ALL.iter().filter(|bug| **bug != Bug::None) {
+fn all_other_planted_bugs_are_found() {
+    let tested_above =
+        [Bug::None, Bug::AsksForEver, Bug::LosesTimer, Bug::MissesQuickRestarts, Bug::IgnoresLowerNumbers];
+    for &bug in Bug::ALL.iter().filter(|bug| !tested_above.contains(bug)) {
         hunt_bug(bug);
     }
 }
