@@ -216,11 +216,6 @@ def backends_10000():
     return table(VERSUS_HEAD, real_versus_simulated(real, simulated))
 
 
-def quick_10000():
-    [row] = summary_rows("real-10000")
-    return bandwidth(row["metrics"]["bandwidth"])
-
-
 def hosts():
     rows = []
     for result, backend, name in (
@@ -308,14 +303,15 @@ def load():
     step = result["rows"][variant["row"]]
     nodes = step["conditions"]["nodes"]
     bound = "≥ " if variant["limited_by"] in ("machine", "coordinator", "generator", "none") else ""
+    deliveries_per_second = step["metrics"]["delivered"] * (nodes - 1)
     cells = [
+        f"{round(deliveries_per_second / result['machine']['cores'], -3):,.0f}",
         f"{bound}{rate:,.0f} writes/s ({rate_per_node(rate, nodes)})",
-        f"{highest:,.0f} writes/s ({rate_per_node(highest, nodes)})",
-        f"{round(step['metrics']['delivered'] * (nodes - 1), -3):,.0f}/s",
+        f"{highest:,.0f} writes/s",
         duration(step["metrics"]["convergence-p99"]),
         variant["limited_by"],
     ]
-    head = ["Sustained rate", "Highest passing step", "Sustained deliveries", "p99 convergence", "Bottleneck"]
+    head = ["Deliveries/s per core", "Sustained rate", "Highest passing step", "p99 convergence", "Bottleneck"]
     return table(head, [cells])
 
 
@@ -373,6 +369,6 @@ TABLES = {
     for function in (
         backends, backends_10000, cassandra, criterion, detection, epidemics, hosts, intervals,
         lifeguard, lifeguard_ratio, load, machine_limit, memberlist, memberlist_false_positives, papers,
-        quick_10000, ratios, serf, size_ratio, sizes, strategies, tree_across_regions,
+        ratios, serf, size_ratio, sizes, strategies, tree_across_regions,
     )
 }  # fmt: skip
