@@ -30,8 +30,10 @@ const DELIVERY_KEPT_SECONDS: f64 = 10.0;
 
 /// Per-write overhead on top of the value. Each write is stored once per process.
 const ENTRY_BYTES: f64 = 120.0;
-/// Memory per node for each writer from which it received writes: an id and a reference.
-const LEARNED_BYTES: f64 = 12.0;
+/// Memory per node for each slot in its table of writers.
+const WRITER_SLOT_BYTES: f64 = 9.0;
+/// That table has up to this many slots for each writer that the node has heard from.
+const SLOTS_PER_WRITER_MAX: f64 = 8.0;
 /// Memory per node for each applied write in its log.
 const APPLIED_BYTES: f64 = 10.0;
 /// The maximum number of writes in this log.
@@ -110,11 +112,11 @@ fn state_bytes(scenario: &Scenario, processes: usize) -> f64 {
     let process_bytes = scenario.state_memory_bytes() + written_bytes + writes * ENTRY_BYTES;
 
     let joins = cluster.boot == Boot::Join || scenario.total_nodes() > cluster.nodes;
-    let learned_writers = if joins { nodes } else { writes.min(nodes) };
+    let writer_slots = if joins { nodes } else { (writes * SLOTS_PER_WRITER_MAX).min(nodes) };
     let applied = if joins { writes + entries } else { writes };
     let member_bytes = if joins { Footprint::DISCOVERED_MEMBER_BYTES } else { 0.0 };
     let node_bytes =
-        learned_writers * LEARNED_BYTES + applied.min(APPLIED_MAX) * APPLIED_BYTES + nodes * member_bytes;
+        writer_slots * WRITER_SLOT_BYTES + applied.min(APPLIED_MAX) * APPLIED_BYTES + nodes * member_bytes;
 
     processes as f64 * process_bytes + nodes * node_bytes
 }
@@ -189,7 +191,7 @@ mod tests {
     #[test]
     fn the_memory_estimate_matches_measurements_with_writes() {
         // Peak memory measured with `run --sync delta`.
-        for (nodes, rate, measured) in [(1_000, 10, 334e6), (1_000, 166, 689e6), (2_000, 33, 751e6)] {
+        for (nodes, rate, measured) in [(1_000, 10, 327e6), (1_000, 166, 447e6), (2_000, 33, 656e6)] {
             let settings = [format!("cluster.nodes={nodes}"), format!("workload.writes_per_second={rate}")];
             let ratio = memory(&settings.each_ref().map(String::as_str)) / measured;
             assert!((0.8..1.2).contains(&ratio), "{settings:?}: {ratio}");

@@ -69,6 +69,12 @@ impl ShardState {
         }
     }
 
+    /// Takes the events, and makes room for about as many again.
+    pub(crate) fn take_events(&mut self) -> Vec<TimedEvent> {
+        let next = Vec::with_capacity(self.events.len() * 9 / 8);
+        std::mem::replace(&mut self.events, next)
+    }
+
     /// Whether another dial may start now.
     pub(crate) fn may_dial(&self) -> bool {
         self.dials < if self.is_late() { DIALS_LATE_MAX } else { self.dials_max }

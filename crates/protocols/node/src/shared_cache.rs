@@ -40,10 +40,11 @@ pub struct SharedCache {
     ring_indexes: Mutex<BTreeMap<Time, Arc<RingIndex>>>,
 }
 
-/// A table whose unused entries are purged whenever it doubles in size.
+/// A table whose unused entries are purged whenever it doubles in size, or sooner if the new ones are heavy.
 struct Interned<K, V> {
     entries: BTreeMap<K, V>,
-    purge_at: usize,
+    /// The weight that may be added before the next purge.
+    room: usize,
 }
 
 #[derive(Default)]
@@ -88,7 +89,7 @@ impl SharedCache {
         if let Some(known) = writes.entries.get(&write.dot).filter(|known| *known == write) {
             return known.clone();
         }
-        writes.insert(write.dot, write.clone(), is_shared);
+        writes.insert(write.dot, write.clone(), 1 + write.value.len() / HELD_VALUE_BYTES_MAX, is_shared);
         write.clone()
     }
 
@@ -112,24 +113,25 @@ impl SharedCache {
 }
 
 impl<K: Ord, V> Interned<K, V> {
-    fn insert(&mut self, key: K, value: V, is_used: impl Fn(&V) -> bool) {
-        if self.entries.len() >= self.purge_at {
+    fn insert(&mut self, key: K, value: V, weight: usize, is_used: impl Fn(&V) -> bool) {
+        if self.room < weight {
             self.entries.retain(|_, value| is_used(value));
-            self.purge_at = CLEANUP_THRESHOLD.max(2 * self.entries.len());
+            self.room = CLEANUP_THRESHOLD.max(self.entries.len());
         }
+        self.room = self.room.saturating_sub(weight);
         self.entries.insert(key, value);
     }
 }
 
 impl<K, V> Default for Interned<K, V> {
     fn default() -> Self {
-        Self { entries: BTreeMap::new(), purge_at: CLEANUP_THRESHOLD }
+        Self { entries: BTreeMap::new(), room: CLEANUP_THRESHOLD }
     }
 }
 
 impl Logs {
     fn keep(&mut self, log: &Arc<WriterLog>) {
-        self.by_hash.insert(log.state_hash(), Arc::downgrade(log), |log| log.strong_count() > 0);
+        self.by_hash.insert(log.state_hash(), Arc::downgrade(log), 1, |log| log.strong_count() > 0);
 
         if log.len() <= HELD_LOG_ENTRIES_MAX
             && log.last().is_some_and(|entry| entry.value.len() <= HELD_VALUE_BYTES_MAX)

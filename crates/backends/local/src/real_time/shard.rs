@@ -207,7 +207,7 @@ impl Shard {
         match request {
             ShardRequest::Act { index, action, sent_at } => self.act(index, action, sent_at),
             ShardRequest::Events(reply) => {
-                let _ = reply.send(std::mem::take(&mut self.state.events));
+                let _ = reply.send(self.state.take_events());
             }
             ShardRequest::Counters(reply) => {
                 // Update the stall monitor first, to include a stall that has just ended.

@@ -108,7 +108,7 @@ impl SteppedShard {
                 self.count_cpu_time(|shard| shard.act(now, index, action));
             }
             ShardRequest::Events(reply) => {
-                let _ = reply.send(std::mem::take(&mut self.state.events));
+                let _ = reply.send(self.state.take_events());
             }
             ShardRequest::Counters(reply) => {
                 let missing_packets = self.kernel_transit.missing_packets;

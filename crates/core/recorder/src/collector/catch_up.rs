@@ -36,7 +36,8 @@ pub(crate) struct CatchUpCollector {
     includes_end: bool,
     has_packet_log: bool,
     live: NodeSet,
-    writers: BTreeMap<NodeId, WriterVersions>,
+    /// Indexed by writer.
+    writers: Vec<Option<WriterVersions>>,
     /// Writers whose data the protocol may drop, so that nobody waits for it until they write again.
     expired: NodeSet,
     open: Vec<Episode>,
@@ -107,13 +108,16 @@ impl CatchUpCollector {
 
         let nodes = (0..truth.generations.initial_nodes() as u32).map(NodeId);
         let live: NodeSet = nodes.clone().collect();
-        let owners = nodes.filter(|&node| truth.writes.last_initial(node) > 0);
+
+        let mut writers: Vec<_> = (0..truth.generations.nodes()).map(|_| None).collect();
+        for owner in nodes.filter(|&node| truth.writes.last_initial(node) > 0) {
+            writers[owner.index()] = Some(WriterVersions::new(live.clone(), INITIAL_VERSION));
+        }
+
         Self {
             is_enabled: true,
             includes_end: scenario.network.latency.is_zero(),
-            writers: owners
-                .map(|owner| (owner, WriterVersions::new(live.clone(), INITIAL_VERSION)))
-                .collect(),
+            writers,
             live,
             ..Self::default()
         }
@@ -132,7 +136,8 @@ impl CatchUpCollector {
         let live = affected.iter().filter(|node| self.live.contains(**node));
         let mut missing: BTreeMap<_, _> = live.map(|&node| (node, 0)).collect();
 
-        for (&writer, versions) in &self.writers {
+        for (writer, versions) in (0..).map(NodeId).zip(&self.writers) {
+            let Some(versions) = versions else { continue };
             if versions.all_agree() || self.expired.contains(writer) {
                 continue;
             }
@@ -167,7 +172,7 @@ impl CatchUpCollector {
         let Some(later_writes) = dot.counter.checked_sub(truth.writes.last_initial(writer)) else { return };
         let version = later_writes.saturating_add(INITIAL_VERSION);
         let versions =
-            self.writers.entry(writer).or_insert_with(|| WriterVersions::new(self.live.clone(), 0));
+            self.writers[writer.index()].get_or_insert_with(|| WriterVersions::new(self.live.clone(), 0));
 
         // A writer doesn't report internal writes such as compaction markers, but it does have them.
         let is_new_write = version > versions.newest() && self.live.contains(writer);
@@ -189,7 +194,7 @@ impl CatchUpCollector {
     /// Stops waiting for a writer's data, which the protocol may now drop.
     pub(crate) fn expire(&mut self, at: Time, writer: NodeId) {
         self.expired.insert(writer);
-        let Some(versions) = self.writers.get(&writer) else { return };
+        let Some(Some(versions)) = self.writers.get(writer.index()) else { return };
         for episode in &mut self.open {
             episode.lower_target(at, writer, 0, versions);
         }
@@ -232,7 +237,7 @@ impl CatchUpCollector {
         }
 
         self.live.insert(node);
-        for versions in self.writers.values_mut() {
+        for versions in self.writers.iter_mut().flatten() {
             versions.insert(node, 0);
         }
     }
@@ -244,7 +249,8 @@ impl CatchUpCollector {
         }
 
         // Writes that only this node had are lost.
-        for (&writer, versions) in &mut self.writers {
+        for (writer, versions) in (0..).map(NodeId).zip(&mut self.writers) {
+            let Some(versions) = versions else { continue };
             let newest = versions.newest();
             versions.remove(node);
             if versions.newest() < newest {

@@ -139,7 +139,7 @@ impl RecentWrites {
     }
 
     /// Records deliveries in chronological order. With `has_earlier`, they also complete superseded writes.
-    #[inline]
+    #[inline(always)]
     pub(super) fn record_arrivals(&mut self, dot: Dot, arrivals: &[(NodeId, Time)], has_earlier: bool) {
         let Some(writes) = self.in_flight.get_mut(dot.writer.index()) else { return };
         for index in (0..writes.partition_point(|write| write.counter <= dot.counter)).rev() {

@@ -312,7 +312,7 @@ impl Writes {
         // An agent can name any write, so only those that were requested get room in advance.
         // Growing step by step would be a large part of the cost of a delivery.
         let on_time = &arrivals[early_count..];
-        let is_spreading = on_time.len() > 1 || write.arrivals.len() >= self.initial_versions.len() / 8;
+        let is_spreading = on_time.len() > 1 || write.arrivals.len() == self.initial_versions.len() / 8;
         if is_spreading && write.scheduled_at.is_some() {
             write.arrivals.reserve_exact(self.initial_versions.len().saturating_sub(write.arrivals.len()));
         }

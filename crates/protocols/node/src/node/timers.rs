@@ -73,7 +73,6 @@ impl Timer {
 
 impl Node {
     /// Returns a timer's deadline, if it is armed.
-    #[inline(always)]
     fn deadline(&self, timer: Timer) -> Option<Time> {
         match timer {
             Timer::Neighbors => self.cx.neighbors.next_deadline(),
@@ -126,6 +125,7 @@ impl Node {
         }
     }
 
+    #[inline(always)]
     fn run(&mut self, timer: Timer) {
         let cx = &mut self.cx;
         match timer {

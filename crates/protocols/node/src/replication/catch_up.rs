@@ -153,10 +153,13 @@ impl Replica {
         }
 
         // Otherwise, merge the two sorted lists.
-        let mut theirs: Vec<_> = theirs.versions.iter().collect();
-        theirs.sort_unstable();
+        let mut theirs = theirs.versions.pairs();
+        if !theirs.is_sorted() {
+            theirs.to_mut().sort_unstable();
+        }
+
         let mut versions = Vec::new();
-        let mut theirs = theirs.into_iter().peekable();
+        let mut theirs = theirs.iter().copied().peekable();
         let only_there =
             |(writer, version)| (version > 0 && mine.version(writer) == 0).then_some((writer, 0, version));
 

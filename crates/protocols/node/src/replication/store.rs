@@ -181,14 +181,17 @@ impl NodeStore {
         let is_skipped = |entry: &&Entry| {
             held.binary_search_by_key(&entry.dot, |held| held.dot).is_err_and(|index| index < held.len())
         };
-        let skipped: BTreeMap<Dot, &Entry> =
-            writer_entries.iter().filter(is_skipped).map(|entry| (entry.dot, entry)).collect();
+        let skipped: BTreeMap<Dot, Entry> = writer_entries
+            .iter()
+            .filter(is_skipped)
+            .map(|entry| (entry.dot, self.intern_write(entry)))
+            .collect();
         if skipped.is_empty() {
             return Vec::new();
         }
 
         let mut by_key: BTreeMap<&str, &Entry> = held.iter().map(|entry| (&*entry.key, entry)).collect();
-        for &entry in skipped.values() {
+        for entry in skipped.values() {
             if by_key.get(&*entry.key).map_or(by_key.len() < MAX_KEYS, |held| held.dot < entry.dot) {
                 by_key.insert(&entry.key, entry);
             }

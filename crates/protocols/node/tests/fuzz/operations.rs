@@ -195,7 +195,7 @@ fn item_count(body: &Body) -> usize {
         }
         Body::Updates(updates) => updates.len(),
         Body::Members { dense, updates, .. } => dense.len() + updates.len(),
-        Body::Digest(digest) | Body::Versions(digest) => digest.versions.iter().count(),
+        Body::Digest(digest) | Body::Versions(digest) => digest.versions.pairs().len(),
         Body::Delta { entries, .. } | Body::Rumors(entries) | Body::SparseWrites { entries, .. } => {
             entries.len()
         }

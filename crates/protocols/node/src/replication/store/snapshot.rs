@@ -36,7 +36,7 @@ impl Snapshot {
 
     /// Returns a writer's current writes in counter order.
     pub(crate) fn log(&self, writer: NodeId) -> &[Entry] {
-        self.changed_log(writer).map_or_else(|| self.warm_boot_log(writer), |log| log)
+        self.changed_log(writer).map_or_else(|| self.warm_boot_log(writer), |log| &log[..])
     }
 
     /// The log that a writer had in the warm boot.

@@ -4,6 +4,7 @@ use proptest::prelude::*;
 use rumormill_protocol::WarmBoot;
 
 use super::*;
+use crate::util::writes_hash;
 
 fn entry(writer: u32, counter: u64, key: &str) -> Entry {
     Entry {
@@ -284,4 +285,16 @@ fn sharing_does_not_hide_a_corrupted_value() {
         store.apply(&[Entry { value: Arc::from([value]), ..entry(0, 3, "a") }]);
         assert_eq!(*store.log(NodeId(0))[1].value, [value]);
     }
+}
+
+#[test]
+fn the_cache_releases_large_overwritten_values() {
+    let mut store = NodeStore::new(Some(Arc::default()));
+    let mut values = Vec::new();
+    for counter in 1..=1_000 {
+        let write = Entry { value: vec![0; 60_000].into(), ..entry(0, counter, "a") };
+        values.push(Arc::downgrade(&write.value));
+        store.apply(&[write]);
+    }
+    assert!(values.iter().filter(|value| value.strong_count() > 0).count() < 100);
 }

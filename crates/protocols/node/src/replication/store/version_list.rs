@@ -3,6 +3,7 @@
 //! It shares the sender's state instead of copying it, and can usually be sized without being encoded.
 
 use std::{
+    borrow::Cow,
     collections::BTreeMap,
     fmt,
     sync::{Mutex, PoisonError},
@@ -43,11 +44,11 @@ impl VersionList {
         Self(Source::Shared(state))
     }
 
-    /// Iterates over `(writer, version)` pairs.
-    pub fn iter(&self) -> Box<dyn Iterator<Item = (NodeId, u64)> + '_> {
+    /// Returns the `(writer, version)` pairs.
+    pub fn pairs(&self) -> Cow<'_, [(NodeId, u64)]> {
         match &self.0 {
-            Source::Shared(state) => Box::new(state.version_vector().into_iter()),
-            Source::Listed(versions) => Box::new(versions.iter().copied()),
+            Source::Shared(state) => state.version_vector().into(),
+            Source::Listed(versions) => versions.into(),
         }
     }
 
@@ -156,7 +157,7 @@ impl From<Vec<(NodeId, u64)>> for VersionList {
 
 impl PartialEq for VersionList {
     fn eq(&self, other: &Self) -> bool {
-        self.iter().eq(other.iter())
+        self.pairs() == other.pairs()
     }
 }
 
@@ -164,7 +165,7 @@ impl Eq for VersionList {}
 
 impl fmt::Debug for VersionList {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_list().entries(self.iter()).finish()
+        self.pairs().fmt(f)
     }
 }
 

@@ -267,7 +267,7 @@ impl LogBuilder {
 
     pub(crate) fn finish(self) -> Vec<Entry> {
         let mut entries = Vec::with_capacity(self.len());
-        entries.extend(self.entries.into_iter().flatten());
+        self.entries.into_iter().flatten().for_each(|entry| entries.push(entry));
         entries
     }
 }

@@ -20,6 +20,9 @@ use crate::{
 /// Maximum number of writes in a message. Legitimate senders hit their size limit long before this.
 const ENTRIES_PER_MESSAGE: usize = 1 << 16;
 
+/// Maximum number of items to allocate for before they have been decoded.
+const RESERVED_MAX: usize = 512;
+
 /// Decodes a message body of the given kind.
 pub(super) fn body(kind: u8, mut reader: Reader<'_>) -> Result<Body, DecodeError> {
     let body = match kind {
@@ -210,7 +213,8 @@ fn dots(reader: &mut Reader<'_>) -> Result<Vec<Dot>, DecodeError> {
 
 /// Decodes an IWANT's versions. Writers must be strictly ascending, or repeats would amplify the response.
 fn after(reader: &mut Reader<'_>) -> Result<Vec<(NodeId, u64)>, DecodeError> {
-    let mut after: Vec<(NodeId, u64)> = Vec::new();
+    // A version takes at least two bytes.
+    let mut after: Vec<(NodeId, u64)> = Vec::with_capacity((reader.remaining() / 2).min(RESERVED_MAX));
     while reader.remaining() > 0 {
         at_most(MAX_DIGEST_ENTRIES as usize, after.len() + 1)?;
         let writer = member_id(reader)?;
@@ -223,6 +227,7 @@ fn after(reader: &mut Reader<'_>) -> Result<Vec<(NodeId, u64)>, DecodeError> {
 }
 
 fn entries(reader: &mut Reader<'_>) -> Result<Vec<Entry>, DecodeError> {
+    let body_bytes = reader.remaining();
     let mut entries = Vec::new();
     let mut context_dots = 0;
     while reader.remaining() > 0 {
@@ -232,6 +237,11 @@ fn entries(reader: &mut Reader<'_>) -> Result<Vec<Entry>, DecodeError> {
             let entry = entry(reader, writer)?;
             context_dots += entry.metadata.context().len();
             at_most(ENTRIES_PER_MESSAGE, context_dots)?;
+
+            // The writes in a message tend to have similar sizes.
+            if entries.is_empty() {
+                entries.reserve((body_bytes / (body_bytes - reader.remaining()) * 9 / 8).min(RESERVED_MAX));
+            }
             entries.push(entry);
         }
     }

@@ -12,6 +12,7 @@ pub(super) struct Writer<'a, S> {
 }
 
 impl<S: Sink> Writer<'_, S> {
+    #[inline(always)]
     pub(super) fn put_body(&mut self, body: &Body) {
         match body {
             Body::Ping { seq, is_retry, checksum, updates } => {
@@ -149,7 +150,7 @@ impl<S: Sink> Writer<'_, S> {
     fn put_digest(&mut self, digest: &Digest) {
         self.put_number(u64::from(digest.first));
         self.put_number(u64::from(digest.end));
-        self.put_versions(digest.first, &digest.versions.iter().collect::<Vec<_>>());
+        self.put_versions(digest.first, &digest.versions.pairs());
     }
 
     fn put_versions(&mut self, first: u32, versions: &[(NodeId, u64)]) {
