@@ -44,7 +44,7 @@ pub struct ThresholdError {
 
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 enum ErrorKind {
-    #[error("missing comparison operator\nhint: use <, <=, > or >=, as in `detection-p99 <= 15s`")]
+    #[error("missing or unsupported operator\nhint: use <, <=, > or >=, as in `detection-p99 <= 15s`")]
     NoComparison,
     #[error("malformed selector\nhint: use `key=value` pairs, as in `bandwidth{{variant=delta}} < 2kB/s`")]
     Selector,

@@ -4,7 +4,7 @@ mod metrics;
 
 use clap::Args;
 use rumormill_harness::Error;
-use rumormill_results::RESULT_SCHEMA;
+use rumormill_results::{Metric, RESULT_SCHEMA};
 use rumormill_scenario::{Protocols, ScenarioKey, json_schema, keys, search};
 
 use crate::terminal::output::{line_width, paragraph};
@@ -65,6 +65,10 @@ pub(crate) fn text(args: &KeysArgs, protocols: &Protocols) -> Result<String, Err
 
     let word = args.word.as_deref().unwrap_or_default();
     let mut found = search(word, protocols).map_err(|error| {
+        if Metric::find(word).is_some() {
+            return Error::input(format!("`{word}` is a metric, not a scenario key"))
+                .hint("`rumormill keys metrics --all` describes all metrics");
+        }
         Error::from(error).hint("`rumormill keys` lists all keys, and `rumormill keys metrics` the metrics")
     })?;
     // A word that is also the name of a top-level key, such as `seed`, remains a search.
@@ -237,6 +241,7 @@ mod tests {
         assert!(loss.contains("fault.loss\n"), "{loss}");
         assert!(!loss.contains("phases."), "{loss}");
         assert!(search("xyzzy").is_err());
+        assert!(search("leaderless").is_err_and(|error| error.to_string().contains("is a metric")));
 
         for (word, prefix) in [("network.loss", "network.loss ="), ("phases", "phases.")] {
             let details = search(word).expect("some keys match");

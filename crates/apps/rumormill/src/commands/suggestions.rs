@@ -26,7 +26,7 @@ const COMMAND_SYNONYMS: [(&str, &str); 10] = [
 ];
 
 /// Options from other tools, such as k6 and hyperfine, and their equivalents.
-const OPTION_SYNONYMS: [(&str, &str); 20] = [
+const OPTION_SYNONYMS: [(&str, &str); 19] = [
     ("variants", "sync"),
     ("strategy", "sync"),
     ("z", "duration"),
@@ -37,7 +37,6 @@ const OPTION_SYNONYMS: [(&str, &str); 20] = [
     ("warmup", "set phases.warm_up=10s"),
     ("export-json", "json > FILE"),
     ("summary-export", "json > FILE"),
-    ("export-csv", "out"),
     ("size", "nodes"),
     ("peers", "nodes"),
     ("time", "duration"),
@@ -135,7 +134,10 @@ pub(super) fn explain(
 fn suggest_missing(argument: &str) -> Option<&'static str> {
     match argument {
         "<NEW>" => Some("pass a second result directory, or compare within one using `--across KEY=A,B`"),
-        "--plot <FILE>" => Some("name a file to save the chart to, as in `--plot chart.svg`"),
+        "--plot <FILE>" => Some(
+            "name a file to save the chart to, as in `--plot chart.svg`\n\
+             hint: to print the numbers instead, use `--all-metrics`",
+        ),
         "--out <DIR>" => Some("name the directory of the earlier result, as in `--out runs/NAME`"),
         _ => None,
     }
@@ -195,6 +197,9 @@ fn suggest_option(word: &str, command: &Command, parser: &Command, registry: &Re
         return Some(hint.to_owned());
     }
 
+    if ["csv", "export-csv"].contains(&name) {
+        return Some("every result directory already has a summary.csv".to_owned());
+    }
     if let Some((_, own)) = OPTION_SYNONYMS.iter().find(|(synonym, _)| *synonym == name)
         && own.split(' ').next().is_some_and(|option| has_option(command, option))
     {

@@ -32,7 +32,7 @@ fn table_shows_the_metrics_relevant_to_each_scenario() {
         ("--preset join --nodes 20", &["all nodes joined"][..]),
         ("--preset churn --nodes 20 --seconds 20", &["join known", "joiner knows", "leave known"]),
         ("--preset join-storm --nodes 20", &["join known"]),
-        ("--preset leader --nodes 20", &["new leader"]),
+        ("--preset leader --nodes 20", &["election latency", "time without a leader"]),
         ("--preset crash --nodes 20 --set fault.kind=leave", &["leave known"]),
     ] {
         let (text, _) = run(dir.path(), options);

@@ -15,7 +15,7 @@ enum Rule {
 const NONZERO: Rule = Rule::Above(0.0);
 
 /// Each metric, the two lines of its heading, and its rule.
-const EXTRAS: [(Metric, [&str; 2], Rule); 27] = [
+const EXTRAS: [(Metric, [&str; 2], Rule); 28] = [
     (metric::CATCH_UP, ["catch-up", "time p50"], Rule::Measured),
     (metric::CATCH_UP_BYTES, ["catch-up", "bytes p50"], Rule::Measured),
     (metric::SUPERSEDED, ["superseded", "writes"], Rule::Above(0.05)),
@@ -37,7 +37,8 @@ const EXTRAS: [(Metric, [&str; 2], Rule); 27] = [
     (metric::RESTART_MISSING, ["restart", "downtime p50"], Rule::Measured),
     (metric::PARTITION, ["partition", "detected"], Rule::Measured),
     (metric::RECOVERY, ["membership", "recovery"], Rule::Measured),
-    (metric::ELECTION_LATENCY, ["new leader", "p50"], Rule::Measured),
+    (metric::ELECTION_LATENCY, ["election", "latency p50"], Rule::Measured),
+    (metric::LEADERLESS, ["time without", "a leader"], NONZERO),
     (metric::TWO_LEADERS, ["time with", "two leaders"], NONZERO),
     (metric::DECISION, ["decision", "p50"], Rule::Measured),
     (metric::CONFLICTS, ["conflicting", "write pairs"], NONZERO),

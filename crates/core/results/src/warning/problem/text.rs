@@ -79,10 +79,12 @@ impl fmt::Display for Problem {
                  metrics.",
                 features.join(" or ")),
             Self::SettingsWithoutEffect { settings } if settings.len() == 1 => write!(out,
-                "{} has no effect in this run. Remove it.",
+                "{} has no effect in this run. Remove it, or choose a strategy, protocol or backend that \
+                 uses it.",
                 settings[0]),
             Self::SettingsWithoutEffect { settings } => write!(out,
-                "{} have no effect in this run. Remove them.",
+                "{} have no effect in this run. Remove them, or choose a strategy, protocol or backend that \
+                 uses them.",
                 settings.join(" and ")),
             Self::SyncBehind { fraction } => write!(out,
                 "Only {} of the scheduled sync rounds took place because the links were still busy, so the \
