@@ -311,7 +311,13 @@ def load():
         duration(step["metrics"]["convergence-p99"]),
         variant["limited_by"],
     ]
-    head = ["Deliveries/s per core", "Sustained rate", "Highest passing step", "p99 convergence", "Bottleneck"]
+    head = [
+        "Deliveries/s per core",
+        "Sustained rate",
+        "Highest passing step",
+        "p99 convergence",
+        "Bottleneck",
+    ]
     return table(head, [cells])
 
 
