@@ -115,8 +115,8 @@ impl<'a> BootedCluster<'a> {
         for event in std::mem::take(&mut self.formed.events) {
             recorder.record_event(event);
         }
-        for (node, dot) in surviving_writes {
-            recorder.record_initial_version(node, dot);
+        for dot in surviving_writes {
+            recorder.require_initial_writes(dot);
         }
 
         self.warm_up_at = self.state.at;
@@ -166,10 +166,11 @@ impl<'a> BootedCluster<'a> {
         }
     }
 
-    /// For each writer that will restart, finds its latest write held by a node that never goes down.
+    /// For each writer that will restart, finds its latest write held by a node that never goes down, or
+    /// else by all nodes.
     ///
     /// These writes must survive the restart. We have to query the nodes because boot events aren't recorded.
-    fn surviving_initial_writes(&mut self, scenario: &Scenario) -> Result<Vec<(NodeId, Dot)>, ClusterError> {
+    fn surviving_initial_writes(&mut self, scenario: &Scenario) -> Result<Vec<Dot>, ClusterError> {
         let stopped: NodeSet = scenario.plan.stopped_nodes().collect();
         let restarts = scenario.plan.faults.iter().filter(|fault| fault.restarts());
         let mut writers: Vec<_> = restarts.flat_map(|fault| fault.nodes.iter().copied()).collect();
@@ -179,13 +180,12 @@ impl<'a> BootedCluster<'a> {
 
         let mut writes = Vec::new();
         for writers in writers.chunks(INSPECTION_BATCH) {
-            let mut survivors = self.cluster.inspect(&[], writers)?;
-            survivors.retain(|inspection| !stopped.contains(inspection.node));
+            let nodes = self.cluster.inspect(&[], writers)?;
             for (index, &writer) in writers.iter().enumerate() {
-                let latest = survivors.iter().max_by_key(|survivor| survivor.versions[index]);
-                writes.extend(
-                    latest.map(|latest| (latest.node, Dot { writer, counter: latest.versions[index] })),
-                );
+                let survivors = nodes.iter().filter(|inspection| !stopped.contains(inspection.node));
+                let at_survivor = survivors.map(|survivor| survivor.versions[index]).max();
+                let everywhere = || nodes.iter().map(|inspection| inspection.versions[index]).min();
+                writes.extend(at_survivor.or_else(everywhere).map(|counter| Dot { writer, counter }));
             }
         }
 

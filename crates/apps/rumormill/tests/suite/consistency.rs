@@ -47,6 +47,23 @@ fn only_checked_and_equal_state_passes_a_threshold() {
 }
 
 #[test]
+fn a_rolling_restart_that_outruns_the_state_transfer_loses_every_key() {
+    let dir = TempDir::new().expect("a directory");
+    for (over, expected) in [("60ms", "lost keys 14 "), ("12s", "all replicas equal")] {
+        // Each node starts with two keys, and one adds two more.
+        let scenario = format!(
+            r#"cluster = {{ nodes = 6, keys_per_node = 2 }}
+            network.latency = "100ms"
+            phases.measure = "30s"
+            write = [{{ at = "1s", node = 3, count = 4 }}]
+            fault = [{{ at = "8s", kind = "restart", nodes = 6, over = "{over}", for = "1ms" }}]"#
+        );
+        let text = simulate(dir.path(), &scenario, "--repetitions 1");
+        assert!(text.contains(expected), "{text}");
+    }
+}
+
+#[test]
 fn deleted_keys_are_not_lost() {
     let dir = TempDir::new().expect("a directory");
     let scenario = "cluster.nodes = 5\nworkload = {writes_per_second = 20, delete_fraction = 0.5}";

@@ -151,7 +151,7 @@ impl Recorder<'_> {
             return self.truth.writes.mark_unordered();
         }
 
-        self.truth.keys.record_stored(arrivals.iter().map(|&(node, _)| node), dot);
+        self.truth.keys.record_stored(arrivals.iter().map(|&(node, _)| node), dot, progress.count);
         if 2 * progress.count >= self.truth.generations.count_up()
             && !self.truth.writes.may_expire(dot.writer, progress.scheduled_at.unwrap_or(Time::ZERO))
         {

@@ -76,9 +76,9 @@ impl Recorder<'_> {
         }
     }
 
-    /// Records that `node` had a writer's writes up to `dot` before the warm-up.
-    pub fn record_initial_version(&mut self, node: NodeId, dot: Dot) {
-        self.truth.keys.record_stored([node], dot);
+    /// Records that a writer's initial writes up to `dot` must outlast its restarts.
+    pub fn require_initial_writes(&mut self, dot: Dot) {
+        self.truth.keys.require(dot);
     }
 
     /// Builds the query for comparing all live nodes' keys and values.

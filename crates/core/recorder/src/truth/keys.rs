@@ -3,6 +3,9 @@
 //! A key must persist if it ever reached a *survivor*, a node that stays up until the end. Survivors are
 //! known in advance from the fault plan, so we only need one counter per writer generation rather than the
 //! holders of each key.
+//!
+//! In a rolling restart, no node is a survivor at first. Some node is always up, though, so a key that every
+//! node has had must persist too.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -22,6 +25,8 @@ pub(crate) struct ExpectedKeys {
     expiry: KeyExpiry,
     /// By node ID.
     writers: Vec<WriterKeys>,
+    /// The number of other nodes that a write must reach to persist, if all initial nodes will go down.
+    copies_without_survivor: Option<usize>,
 }
 
 #[derive(Debug, Default)]
@@ -47,8 +52,8 @@ struct WriterKeys {
 struct GenerationWrites {
     /// The counter of the last write. 0 if there is none.
     last: u64,
-    /// The highest counter that a survivor has had.
-    max_survivor_counter: u64,
+    /// The counter up to which the writes must persist.
+    required: u64,
 }
 
 /// The version at which a key exists: any node with this generation's writes up to `counter` has the key.
@@ -75,7 +80,13 @@ impl ExpectedKeys {
             }
         }
 
-        Self { expiry: scenario.node.capabilities.key_expiry, writers }
+        let nodes = scenario.cluster.nodes;
+        let will_all_stop = writers.iter().take(nodes).all(|writer| writer.remaining_stops > 0);
+        Self {
+            expiry: scenario.node.capabilities.key_expiry,
+            writers,
+            copies_without_survivor: will_all_stop.then(|| nodes - 1),
+        }
     }
 
     /// Records a write. Initial writes have no request, and `last_initial` is the counter of the writer's
@@ -121,18 +132,28 @@ impl ExpectedKeys {
     }
 
     /// Records that `nodes` have `dot` and all earlier writes of that generation, apart from superseded ones.
+    /// So far, `copies` nodes have applied it.
     #[inline]
-    pub(crate) fn record_stored(&mut self, nodes: impl IntoIterator<Item = NodeId>, dot: Dot) {
+    pub(crate) fn record_stored(&mut self, nodes: impl IntoIterator<Item = NodeId>, dot: Dot, copies: usize) {
         let Some(writer) = self.writers.get(dot.writer.index()) else { return };
         // A writer that never goes down is itself a survivor, so all its writes must persist.
-        let needs_survivor = writer.remaining_stops > 0 || !writer.ended.is_empty();
-        let mut holders = nodes.into_iter().filter_map(|node| self.writers.get(node.index()));
-        if needs_survivor && holders.any(|holder| holder.remaining_stops == 0) {
-            let writer = &mut self.writers[dot.writer.index()];
-            let ended = writer.ended.iter_mut().find(|generation| dot.counter <= generation.last);
-            let generation = ended.unwrap_or(&mut writer.current);
-            generation.max_survivor_counter = generation.max_survivor_counter.max(dot.counter);
+        if writer.remaining_stops == 0 && writer.ended.is_empty() {
+            return;
         }
+
+        let mut holders = nodes.into_iter().filter_map(|node| self.writers.get(node.index()));
+        let is_everywhere = self.copies_without_survivor.is_some_and(|needed| copies >= needed);
+        if is_everywhere || holders.any(|holder| holder.remaining_stops == 0) {
+            self.require(dot);
+        }
+    }
+
+    /// Records that `dot` and the earlier writes of its generation must persist.
+    pub(crate) fn require(&mut self, dot: Dot) {
+        let Some(writer) = self.writers.get_mut(dot.writer.index()) else { return };
+        let ended = writer.ended.iter_mut().find(|generation| dot.counter <= generation.last);
+        let generation = ended.unwrap_or(&mut writer.current);
+        generation.required = generation.required.max(dot.counter);
     }
 
     pub(crate) fn record_down(&mut self, node: NodeId, at: Time) {
@@ -180,7 +201,7 @@ impl ExpectedKeys {
         writer.has_announced_leave && self.expiry.after_leave.is_some_and(has_passed)
     }
 
-    /// Counts the live writers' keys that reached a survivor but are missing from `report`, or lack their last
+    /// Counts the live writers' keys that must persist but are missing from `report`, or lack their last
     /// value in it.
     pub(crate) fn count_lost(&self, report: &StateReport, truth: &GroundTruth) -> u64 {
         let mut lost = 0;
@@ -209,7 +230,7 @@ impl WriterKeys {
     const fn record_write(&mut self, counter: u64) {
         self.current.last = counter;
         if self.remaining_stops == 0 {
-            self.current.max_survivor_counter = u64::MAX;
+            self.current.required = u64::MAX;
         }
     }
 
@@ -223,7 +244,6 @@ impl WriterKeys {
 
     fn has_survived(&self, required: RequiredVersion) -> bool {
         let generation = self.ended.get(required.generation).unwrap_or(&self.current);
-        required.generation >= self.first_retained_generation
-            && required.counter <= generation.max_survivor_counter
+        required.generation >= self.first_retained_generation && required.counter <= generation.required
     }
 }
