@@ -217,6 +217,7 @@ impl BenchNode {
         }
     }
 
+    #[inline]
     fn answer(&mut self, output: Output<Message>) {
         match output {
             Output::Pin(peer) => self.replies.push_back((peer, Reply::Link(ConnectionEvent::Up))),

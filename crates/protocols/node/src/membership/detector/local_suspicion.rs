@@ -89,6 +89,7 @@ impl Membership {
     }
 
     /// Returns the local suspicion of `member`, if any. The member table still lists such a member as alive.
+    #[inline]
     pub(in crate::membership) fn local_suspicion(&self, cx: &Context, member: NodeId) -> Option<MemberState> {
         self.accused(cx, member, cx.members.state(member))
     }

@@ -145,27 +145,29 @@ impl Rings {
 /// Finds the member closest to `own_position` in each direction around a ring.
 pub(crate) struct NeighborSearch {
     own_position: u64,
-    nearest: Option<(u64, NodeId)>,
-    farthest: Option<(u64, NodeId)>,
+    /// A distance and a member. Greater than `farthest` until a member has been considered.
+    nearest: (u64, NodeId),
+    farthest: (u64, NodeId),
 }
 
 impl NeighborSearch {
     pub(crate) const fn new(mine: u64) -> Self {
-        Self { own_position: mine, nearest: None, farthest: None }
+        Self { own_position: mine, nearest: (u64::MAX, NodeId(u32::MAX)), farthest: (0, NodeId(0)) }
     }
 
     pub(crate) fn consider(&mut self, position: u64, member: NodeId) {
         let found = (position.wrapping_sub(self.own_position), member);
-        if self.nearest.is_none_or(|nearest| found < nearest) {
-            self.nearest = Some(found);
+        if found < self.nearest {
+            self.nearest = found;
         }
-        if self.farthest.is_none_or(|farthest| found > farthest) {
-            self.farthest = Some(found);
+        if found > self.farthest {
+            self.farthest = found;
         }
     }
 
     pub(crate) fn ring_neighbors(&self) -> Option<RingNeighbors> {
-        Some(RingNeighbors { predecessor: self.farthest?.1, successor: self.nearest?.1 })
+        (self.nearest <= self.farthest)
+            .then_some(RingNeighbors { predecessor: self.farthest.1, successor: self.nearest.1 })
     }
 }
 
