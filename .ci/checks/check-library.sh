@@ -23,8 +23,8 @@ main() {
     else
         skip JavaScript "node is not installed"
     fi
-    cargo build --quiet --release --locked --manifest-path league/entries/chitchat/Cargo.toml --target-dir "$home/rust"
-    repeatable Rust "$home/rust/release/chitchat-nodes"
+    cargo build --quiet --locked --manifest-path league/entries/chitchat/Cargo.toml --target-dir "$home/rust"
+    repeatable Rust "$home/rust/debug/chitchat-nodes"
     if ! go_is_new_enough; then
         skip Go "Go 1.25 or later is missing"
     elif [[ -z ${GO_SOURCES:-} ]] && ! download_sources >&2; then

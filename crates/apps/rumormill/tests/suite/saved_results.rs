@@ -5,6 +5,8 @@ use std::{
     collections::BTreeSet,
     fs,
     path::{Path, PathBuf},
+    sync::Mutex,
+    thread,
 };
 
 use serde_json::Value;
@@ -16,6 +18,7 @@ const NODES_MAX: u64 = 1_000;
 #[test]
 #[ignore = "slow: simulates up to 1,000 nodes"]
 fn the_smallest_cluster_of_each_simulated_variant_repeats() {
+    let mut replays = Vec::new();
     for directory in directories_with(&["summary.json", "scenario.toml"]) {
         let saved = summary(&directory);
         let file = fs::read_to_string(directory.join("scenario.toml")).expect("readable");
@@ -34,9 +37,21 @@ fn the_smallest_cluster_of_each_simulated_variant_repeats() {
             if has_strategies {
                 options.push(format!("--sync={}", text(&row["variant"])));
             }
-            assert_repeats(&directory, &scenario.to_string(), &options, run);
+            replays.push((directory.clone(), scenario.to_string(), options, run.clone()));
         }
     }
+
+    let replays = Mutex::new(replays);
+    let next = || replays.lock().expect("not poisoned").pop();
+    thread::scope(|scope| {
+        for _ in 0..thread::available_parallelism().map_or(1, usize::from) {
+            scope.spawn(|| {
+                while let Some((directory, scenario, options, run)) = next() {
+                    assert_repeats(&directory, &scenario, &options, &run);
+                }
+            });
+        }
+    });
 }
 
 #[test]
