@@ -11,10 +11,11 @@ use rumormill_recorder::{
     InitialState, LAG_WARNING_US, Recorder, RunOutcome, SNAPSHOT_INTERVALS, TimedSnapshot,
 };
 use rumormill_results::{MachineUsage, Phase, Run};
-use rumormill_scenario::Scenario;
+use rumormill_scenario::{BackendKind, Scenario};
 
 use crate::{
-    Action, Cluster, ClusterError, DeliveryBatch, MeasurementSchedule, Progress, StateReport, UsageMeter,
+    Action, Cluster, ClusterError, DeliveryBatch, MeasurementSchedule, Progress, StateReport, TimedEvent,
+    UsageMeter,
     dispatch::{Dispatch, Dispatcher, RecorderNote, Request, Transition},
     preload,
     progress::Ticker,
@@ -465,8 +466,7 @@ impl Runner<'_, '_> {
             request.record(at, &mut self.recorder);
         }
 
-        let mut events = Vec::new();
-        let mut batches = self.cluster.drain(&mut |event| events.push(event));
+        let (mut events, mut batches) = self.drain_events();
 
         // A step at the end of a phase belongs to the next one, unless events have already followed it.
         let until = events.iter().map(|event| event.at).fold(Time(now.nanos().saturating_sub(1)), Time::max);
@@ -480,6 +480,24 @@ impl Runner<'_, '_> {
 
         self.recorder.end_event_batch(now, self.cluster.packet_log());
         self.watch_packets();
+    }
+
+    /// Takes the cluster's events. If real nodes run in this process, batches their deliveries as agents do.
+    fn drain_events(&mut self) -> (Vec<TimedEvent>, Vec<DeliveryBatch>) {
+        let mut events = Vec::new();
+        let is_in_process = self.scenario.run.on == BackendKind::Local && self.cluster.remote().is_none();
+        if !is_in_process || !DeliveryBatch::is_allowed(self.scenario) {
+            let batches = self.cluster.drain(&mut |event| events.push(event));
+            return (events, batches);
+        }
+
+        let mut batcher = self.recorder.delivery_batcher();
+        self.cluster.drain_events(&mut |event| {
+            if !batcher.add(event) {
+                events.push(event);
+            }
+        });
+        (events, batcher.finish())
     }
 
     fn watch_packets(&self) {

@@ -1,6 +1,6 @@
 //! Many deliveries of one write, which are much cheaper to move and record than separate events.
 
-use rumormill_protocol::{Dot, Event, NodeId, Time};
+use rumormill_protocol::{Dot, Event, NodeId, NodeSet, Time};
 use rumormill_scenario::Scenario;
 
 use crate::TimedEvent;
@@ -40,5 +40,48 @@ impl DeliveryBatch {
             }
         }
         taken
+    }
+}
+
+/// Groups deliveries by write. Recording them in chronological order instead would jump between all writes in
+/// flight, and miss the cache each time.
+#[derive(Debug)]
+pub struct DeliveryBatcher {
+    /// The nodes whose events must stay in order.
+    excluded: NodeSet,
+    /// Each writer's batches, sorted by counter.
+    by_writer: Vec<Vec<DeliveryBatch>>,
+}
+
+impl DeliveryBatcher {
+    pub(crate) fn new(writers: usize, excluded: NodeSet) -> Self {
+        Self { excluded, by_writer: vec![Vec::new(); writers] }
+    }
+
+    /// Adds an event to its batch. Returns `false` if it has to be recorded on its own.
+    #[inline]
+    pub fn add(&mut self, TimedEvent { at, node, event }: TimedEvent) -> bool {
+        let Event::Applied(dot) = event else { return false };
+        let Some(batches) = self.by_writer.get_mut(dot.writer.index()) else { return false };
+        if self.excluded.contains(node) {
+            return false;
+        }
+
+        match batches.binary_search_by_key(&dot.counter, |batch| batch.dot.counter) {
+            Ok(index) => batches[index].arrivals.push((node, at)),
+            Err(index) => {
+                batches.insert(index, DeliveryBatch { dot, has_earlier: true, arrivals: vec![(node, at)] });
+            }
+        }
+        true
+    }
+
+    /// Returns the batches, ordered by write.
+    pub fn finish(self) -> Vec<DeliveryBatch> {
+        let mut batches: Vec<_> = self.by_writer.into_iter().flatten().collect();
+        for batch in &mut batches {
+            batch.arrivals.sort_by_key(|&(node, at)| (at, node));
+        }
+        batches
     }
 }

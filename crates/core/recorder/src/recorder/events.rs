@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use rumormill_protocol::{Dot, Event, NodeId, Time};
+use rumormill_protocol::{Dot, Event, NodeId, NodeSet, Time};
 
 use super::Recorder;
-use crate::{DeliveryBatch, INITIAL_WRITE, TimedEvent, collector::Observation, truth::Pair};
+use crate::{DeliveryBatch, DeliveryBatcher, INITIAL_WRITE, TimedEvent, collector::Observation, truth::Pair};
 
 impl Recorder<'_> {
     /// Records everything that nodes reported in a period in which no fault, join or leave began or ended.
@@ -29,16 +29,26 @@ impl Recorder<'_> {
         }
     }
 
-    /// Moves the deliveries to nodes that are down or catching up into `events`. For all other nodes, it
-    /// doesn't matter in which order deliveries are recorded.
-    fn unbatch_lagging_nodes(&self, batches: &mut [DeliveryBatch], events: &mut Vec<TimedEvent>) {
+    /// Returns a batcher for the next call to [`record_events`](Self::record_events).
+    pub fn delivery_batcher(&self) -> DeliveryBatcher {
+        DeliveryBatcher::new(self.truth.generations.nodes(), self.lagging_nodes())
+    }
+
+    /// The nodes that are down or catching up. For all others, it doesn't matter in which order deliveries are
+    /// recorded.
+    fn lagging_nodes(&self) -> NodeSet {
         let mut lagging = self.nodes_catching_up();
         for node in self.truth.generations.transient_nodes() {
             if !self.is_up(node) || self.truth.bootstrap.is_lagging(node) {
                 lagging.insert(node);
             }
         }
+        lagging
+    }
 
+    /// Moves the deliveries to lagging nodes into `events`.
+    fn unbatch_lagging_nodes(&self, batches: &mut [DeliveryBatch], events: &mut Vec<TimedEvent>) {
+        let lagging = self.lagging_nodes();
         if lagging.count() > 0 {
             for batch in batches {
                 let arrivals = batch.arrivals.extract_if(.., |(node, _)| lagging.contains(*node)).collect();

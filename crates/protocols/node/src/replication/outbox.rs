@@ -108,8 +108,9 @@ impl Replica {
             return;
         }
 
-        for &(writer, version) in versions {
-            if version < self.store.version(writer) {
+        let ours = self.store.versions_of(versions.iter().map(|&(writer, _)| writer));
+        for (&(writer, version), ours) in versions.iter().zip(ours) {
+            if version < ours {
                 self.outbox(to).backlog.add(Dot { writer, counter: version + 1 }, QueueReason::Repair);
             }
         }

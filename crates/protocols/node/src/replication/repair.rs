@@ -23,10 +23,11 @@ impl Replication {
         self.replica.dequeue(from, dots);
 
         let delay = self.strategy.repair_timeouts(&self.replica, cx).before_request;
+        let versions = self.replica.store.versions_of(dots.iter().map(|dot| dot.writer));
         let mut overflow = BTreeSet::new();
-        for dot in dots {
+        for (dot, version) in dots.iter().zip(versions) {
             if dot.writer.index() < MAX_MEMBERS
-                && dot.counter > self.replica.store.version(dot.writer)
+                && dot.counter > version
                 && !self.replica.missing.add_announced(cx.now, delay, *dot, from)
             {
                 overflow.insert(dot.writer);

@@ -318,6 +318,12 @@ impl NodeStore {
         self.state.version(writer)
     }
 
+    /// Returns the versions of many writers. In a large cluster each lookup misses the cache, and the CPU can
+    /// overlap those misses only if no other work comes between them.
+    pub(crate) fn versions_of(&self, writers: impl Iterator<Item = NodeId>) -> Vec<u64> {
+        writers.map(|writer| self.state.version(writer)).collect()
+    }
+
     /// Returns a write, unless it has been superseded.
     pub(crate) fn entry(&self, dot: Dot) -> Option<&Entry> {
         self.state.entry(dot)
