@@ -31,6 +31,7 @@ backends 3 the same scenario in virtual time and on real nodes
 real-10000 6 10,000 real nodes with delta sync (needs 10,100 open files)
 real-10000-per-node 14 the same with one write per node per minute (needs 5 GB of memory)
 hosts-10000 3 10,000 idle nodes on four test hosts vs. the simulation (needs root and sshd)
+hosts-writes 2 the default workload and crashes on four test hosts vs. the simulation (needs root and sshd)
 hosts-compare 7 compare with 40 nodes on four test hosts vs. one process (needs root and sshd)
 cassandra 1 simulated Cassandra nodes
 cassandra-real 9 real Cassandra nodes (needs scripts/install-cassandra.sh, and 7 GB of memory)
@@ -209,6 +210,13 @@ hosts_10000() {
     hosts_versus sim run --preset idle --nodes "$nodes" --duration 30s
 }
 
+# With more nodes, the crashes saturate two 2 GHz cores.
+hosts_writes() {
+    local nodes=500
+    [[ -z $quick ]] || nodes=20
+    hosts_versus sim run --nodes "$nodes" --sync delta
+}
+
 hosts_compare() {
     local duration=20s
     [[ -z $quick ]] || duration=5s
@@ -223,7 +231,7 @@ hosts_versus() {
 
     RUMORMILL=on_test_hosts run "$@" --repetitions 1
     directory=$results/hosts
-    save_all
+    save_all '*/histograms.hlog'
 
     run "$@" --repetitions 1 --on "$backend"
     directory=$results/$backend

@@ -216,6 +216,11 @@ def backends_10000():
     return table(VERSUS_HEAD, real_versus_simulated(real, simulated))
 
 
+def hosts_writes():
+    [real], [simulated] = summary_rows("hosts-writes/hosts"), summary_rows("hosts-writes/sim")
+    return table(VERSUS_HEAD, real_versus_simulated(real, simulated))
+
+
 def hosts():
     rows = []
     for result, backend, name in (
@@ -373,7 +378,7 @@ def strategies():
 TABLES = {
     function.__name__.replace("_", "-"): function
     for function in (
-        backends, backends_10000, cassandra, criterion, detection, epidemics, hosts, intervals,
+        backends, backends_10000, cassandra, criterion, detection, epidemics, hosts, hosts_writes, intervals,
         lifeguard, lifeguard_ratio, load, machine_limit, memberlist, memberlist_false_positives, papers,
         ratios, serf, size_ratio, sizes, strategies, tree_across_regions,
     )
