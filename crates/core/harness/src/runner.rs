@@ -6,12 +6,12 @@ mod send_ahead;
 
 use std::{collections::VecDeque, time::Duration};
 
-use rumormill_protocol::{Dot, NodeId, NodeSet, Time};
+use rumormill_protocol::{Dot, NodeId, NodeKind, NodeSet, Time};
 use rumormill_recorder::{
     InitialState, LAG_WARNING_US, Recorder, RunOutcome, SNAPSHOT_INTERVALS, TimedSnapshot,
 };
 use rumormill_results::{MachineUsage, Phase, Run};
-use rumormill_scenario::{BackendKind, Scenario};
+use rumormill_scenario::Scenario;
 
 use crate::{
     Action, Cluster, ClusterError, DeliveryBatch, MeasurementSchedule, Progress, StateReport, TimedEvent,
@@ -485,7 +485,9 @@ impl Runner<'_, '_> {
     /// Takes the cluster's events. If real nodes run in this process, batches their deliveries as agents do.
     fn drain_events(&mut self) -> (Vec<TimedEvent>, Vec<DeliveryBatch>) {
         let mut events = Vec::new();
-        let is_in_process = self.scenario.run.on == BackendKind::Local && self.cluster.remote().is_none();
+        let is_in_process = !self.scenario.run.on.has_virtual_time()
+            && self.scenario.node.kind == NodeKind::Protocol
+            && self.cluster.remote().is_none();
         if !is_in_process || !DeliveryBatch::is_allowed(self.scenario) {
             let batches = self.cluster.drain(&mut |event| events.push(event));
             return (events, batches);
