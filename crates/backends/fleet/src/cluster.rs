@@ -222,9 +222,9 @@ impl Cluster for FleetCluster {
     fn begin_usage(&mut self) {
         self.recording_began = (self.now, self.busy_time());
         self.record_clocks();
+        self.begin_lag();
         // A failed agent is reported by the next call.
-        let _ = self.ask(Query::BeginUsage, |link, response| {
-            link.lag_at_start = link.lag.clone();
+        let _ = self.ask(Query::BeginUsage, |_, response| {
             matches!(response, QueryResponse::BeginUsage).then_some(())
         });
     }
@@ -237,7 +237,7 @@ impl Cluster for FleetCluster {
 
         let read = |link: &mut AgentHandle, response| {
             let QueryResponse::EndUsage(encoding) = response else { return None };
-            link.result.scheduler_lag_us = link.lag.since(&link.lag_at_start).summary();
+            link.lag_at_start = None;
             link.result.load = encoding.read()?;
             Some((link.location.machine.clone(), link.result.load))
         };

@@ -27,6 +27,10 @@ pub trait RemoteCluster {
     /// cluster has advanced to its time.
     fn schedule_queries(&mut self, measurement_schedule: &MeasurementSchedule);
 
+    /// Measures each agent's scheduler lag from the last snapshot on. Unlike
+    /// [`Cluster::begin_usage`](crate::Cluster::begin_usage), which includes it, this needs no schedule.
+    fn begin_lag(&mut self);
+
     /// Flushes pending actions and waits briefly for reports. Returns whether all reports up to `until` have
     /// arrived.
     fn poll_reports(&mut self, until: Time) -> bool;

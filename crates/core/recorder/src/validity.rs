@@ -182,12 +182,6 @@ pub(crate) fn check_crashes(rounds: &Run, evidence: &Evidence) -> Verdict {
         &Evidence { booted: rounds.conditions.nodes, can_be_silent: true, ..evidence.clone() },
     );
     check_machine(&mut verdict, rounds, evidence);
-    // The figures of each host only cover the measured phase, so they can't show an overload in this round.
-    if evidence.real_time.as_ref().is_some_and(|real_time| real_time.has_hosts && real_time.stall.is_none()) {
-        for problem in machine::lag(machine::Machine::of(rounds)) {
-            verdict.add(problem);
-        }
-    }
 
     let failures = rounds.metrics.count(metric::UNDETECTED);
     if failures > 0 && !evidence.interrupted {

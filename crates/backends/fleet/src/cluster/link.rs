@@ -53,7 +53,8 @@ pub(super) struct AgentHandle {
     snapshot: SnapshotReader,
     /// Scheduler lag in the last snapshot that the runner read.
     pub(super) lag: Histogram,
-    pub(super) lag_at_start: Histogram,
+    /// Its value at the start of the phase being measured, if there is one.
+    pub(super) lag_at_start: Option<Histogram>,
     /// The agent's clock minus the run clock.
     offset_ns: i64,
     /// The agent's clock minus that of the coordinator.
@@ -96,7 +97,7 @@ impl AgentHandle {
             waits_since: None,
             recent_usage: MachineUsage::default(),
             lag: Histogram::default(),
-            lag_at_start: Histogram::default(),
+            lag_at_start: None,
             offset_ns: 0,
             pinged_offset_ns: 0,
             reference: None,
@@ -239,6 +240,10 @@ impl AgentHandle {
     /// Records the snapshot's scheduler lag and its longest stall since `started_at`.
     pub(super) fn record_snapshot(&mut self, snapshot: &CounterSnapshot, started_at: Time) {
         self.lag = snapshot.lag.clone();
+        if let Some(start) = &self.lag_at_start {
+            self.result.scheduler_lag_us = self.lag.since(start).summary();
+        }
+
         let stalls = snapshot.stalls.iter().filter(|stall| stall.began + stall.lasted >= started_at);
         self.result.stall_us_max = stalls.map(|stall| stall.lasted.as_micros() as u64).max().unwrap_or(0);
     }

@@ -110,6 +110,12 @@ impl RemoteCluster for FleetCluster {
         self.sample_times.has_boot_samples = false;
     }
 
+    fn begin_lag(&mut self) {
+        for link in &mut self.agents {
+            link.lag_at_start = Some(link.lag.clone());
+        }
+    }
+
     fn await_connections(&mut self) {
         let begun = Instant::now();
         let sent_ns = self.own_clock_ns();

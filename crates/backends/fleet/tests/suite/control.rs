@@ -26,6 +26,9 @@ use rumormill_scenario::{Clock, Protocols, RUMORMILL, Scenario, ScenarioBuilder}
 /// Longer than any step takes, even on a busy machine.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
+/// The scheduler lag that a stub reports once one of its nodes has crashed.
+const CRASH_LAG: Duration = Duration::from_micros(400);
+
 const VERSION: &str = "rumormill under test";
 
 fn protocols() -> Protocols {
@@ -101,7 +104,12 @@ impl Cluster for StubCluster {
             node.traffic_counters.packets = 7;
             node
         };
-        Ok(CounterSnapshot { nodes: self.crashed.iter().map(node).collect(), ..CounterSnapshot::default() })
+        let mut snapshot =
+            CounterSnapshot { nodes: self.crashed.iter().map(node).collect(), ..CounterSnapshot::default() };
+        if self.crashed.contains(&true) {
+            snapshot.lag.record(CRASH_LAG);
+        }
+        Ok(snapshot)
     }
 
     fn inspect(&mut self, members: &[NodeId], _: &[NodeId]) -> Result<Vec<Inspection>, ClusterError> {
@@ -371,6 +379,27 @@ fn agents_that_cannot_take_part_are_reported() {
     expect![[r#"
         cannot start 1 of 1 agents: here: the agent is rumormill 9.9, but the coordinator is rumormill under test
         hint: use the same build on all hosts"#]].assert_eq(&other);
+}
+
+#[test]
+fn lag_outside_the_measured_phase_is_attributed_to_its_agent() {
+    let (pipes, agents): (Vec<_>, Vec<_>) =
+        [(), ()].map(|()| start(options(), StubNodeHost::default())).into_iter().unzip();
+    let mut fleet = launch(pipes).expect("both agents connect");
+
+    fleet.remote().expect("a fleet is remote").begin_lag();
+    fleet.act(NodeId(4), Action::Crash).expect("the node exists");
+    fleet.snapshot().expect("both agents answer");
+
+    let report = fleet.fleet().expect("a fleet");
+    let lags: Vec<_> =
+        report.agents.iter().map(|agent| Duration::from_micros(agent.scheduler_lag_us.p99)).collect();
+    assert_eq!(lags, [Duration::ZERO, CRASH_LAG]);
+
+    Box::new(fleet).shut_down();
+    for agent in agents {
+        ended(agent).expect("agent should exit cleanly");
+    }
 }
 
 #[test]

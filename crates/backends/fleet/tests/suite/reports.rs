@@ -43,6 +43,8 @@ impl RemoteCluster for SimulatedFleet {
         self.queues.iter_mut().flat_map(|queue| queue.drain_batches(self.nodes.now())).collect()
     }
 
+    fn begin_lag(&mut self) {}
+
     fn await_connections(&mut self) {}
 
     fn has_lost_agent(&self) -> bool {

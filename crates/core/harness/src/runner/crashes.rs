@@ -44,7 +44,8 @@ impl BootedCluster<'_> {
         run.recorder.begin_measured_phase(snapshot);
         // Agents only measure usage on a prearranged schedule, so reuse the last figures. An overload still
         // shows up as lag.
-        if run.cluster.remote().is_some() {
+        if let Some(remote) = run.cluster.remote() {
+            remote.begin_lag();
             run.machine_usage = result.details.usage;
         } else {
             run.begin_usage();

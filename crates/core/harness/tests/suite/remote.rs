@@ -48,6 +48,8 @@ impl RemoteCluster for FakeRemote {
         Vec::new()
     }
 
+    fn begin_lag(&mut self) {}
+
     fn await_connections(&mut self) {}
 
     fn has_lost_agent(&self) -> bool {

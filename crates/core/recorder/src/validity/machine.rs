@@ -49,23 +49,16 @@ pub(super) struct Machine<'a> {
     pub(super) usage: &'a MachineUsage,
 }
 
-impl<'a> Machine<'a> {
-    /// Treats all hosts of a run as one machine.
-    pub(super) fn of(run: &'a Run) -> Self {
-        Self {
-            nodes: run.conditions.nodes,
-            lag_p99_us: run.metrics.micros(metric::LAG.at(Statistic::P99)),
-            usage: &run.details.usage,
-        }
-    }
-}
-
 /// A rule that finds the problems of one machine.
 pub(super) type MachineRule = fn(Machine<'_>) -> Vec<Problem>;
 
 pub(super) fn validate(verdict: &mut Verdict, run: &Run, real_time: &RealTimeEvidence, evidence: &Evidence) {
     let usage = &run.details.usage;
-    let machine = Machine::of(run);
+    let machine = Machine {
+        nodes: run.conditions.nodes,
+        lag_p99_us: run.metrics.micros(metric::LAG.at(Statistic::P99)),
+        usage,
+    };
     let fleet = if real_time.has_hosts { run.details.fleet.as_ref() } else { None };
     let apply = |verdict: &mut Verdict, rule: MachineRule| {
         for problem in fleet.map_or_else(|| rule(machine), |fleet| hosts::worst_problems(fleet, rule)) {
@@ -125,7 +118,7 @@ fn is_noticeable(effect: &StallEffect) -> bool {
     effect.p99_us as f64 > effect.without_us as f64 * (1.0 + STALLS_WARNING_FRACTION)
 }
 
-pub(super) fn lag(machine: Machine<'_>) -> Vec<Problem> {
+fn lag(machine: Machine<'_>) -> Vec<Problem> {
     let p99_us = machine.lag_p99_us;
     if p99_us <= LAG_WARNING_US {
         return Vec::new();

@@ -628,19 +628,6 @@ fn one_slow_host_saturates_the_run_and_is_named() {
 }
 
 #[test]
-fn lag_in_the_crash_round_saturates_hosts_that_kept_up_before() {
-    for (lag_ms, expected) in [(2, VALID), (400, "saturated cpu-overload")] {
-        let (mut round, mut evidence) = healthy_run();
-        let agent = AgentResult { load: round.details.usage, ..AgentResult::default() };
-        round.details.fleet = Some(FleetResult { agents: vec![agent; 3], ..FleetResult::default() });
-        round.metrics.set(metric::LAG.at(Statistic::P99), Duration::from_millis(lag_ms));
-        evidence.real_time.get_or_insert_default().has_hosts = true;
-
-        assert_eq!(outcome(&check_crashes(&round, &evidence)), expected);
-    }
-}
-
-#[test]
 fn verdict_names_the_worst_host_and_others_of_equal_severity() {
     let verdict = with(|run, evidence| {
         let agents =
