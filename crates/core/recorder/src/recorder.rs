@@ -345,13 +345,13 @@ impl<'a> Recorder<'a> {
     }
 
     fn record_leave(&mut self, node: NodeId, at: Time) {
-        self.truth.keys.record_leave(node);
+        self.truth.keys.record_leave(node, at);
         // We don't know how long a library or program keeps a departed node's keys.
         if self.scenario.node.capabilities.key_expiry.after_leave.is_some()
             || self.scenario.node.is_external_store()
         {
             self.truth.writes.record_leave(node, at);
-            self.truth.bootstrap.record_leave(node);
+            self.truth.bootstrap.forget_writer(node);
             self.collectors.catch_up.expire(at, node);
         }
     }
@@ -378,13 +378,16 @@ impl<'a> Recorder<'a> {
         };
 
         truth.joins.record_down(at, node, departure.was_always_up);
+        truth.keys.record_down(node, at, &truth.generations);
         truth.generations.end(node, at);
         truth.writes.record_down(node);
-        truth.keys.record_down(node, at);
         truth.bootstrap.record_down(node);
         truth.false_suspicions.record_down(node);
         self.suspects.remove_observer(node);
         self.recent.record_down(node);
+        for waiting in self.truth.bootstrap.forget_lost_data(&self.truth.generations) {
+            self.check_caught_up(waiting, at);
+        }
 
         // A false positive ends when either the member or the observer goes down.
         for &observer in &departure.declared_dead_by {

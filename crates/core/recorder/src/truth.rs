@@ -10,6 +10,7 @@ mod joins;
 mod keys;
 mod pending;
 mod receivers;
+mod spreading;
 mod writes;
 mod zones;
 

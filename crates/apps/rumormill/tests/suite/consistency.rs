@@ -64,6 +64,45 @@ fn a_rolling_restart_that_outruns_the_state_transfer_loses_every_key() {
 }
 
 #[test]
+fn crashes_overwrites_and_graceful_leaves_hide_no_loss_in_a_rolling_restart() {
+    let dir = TempDir::new().expect("a directory");
+    // One key is overwritten twice per hop until the restart begins.
+    let overwrites: Vec<_> =
+        (0..160).map(|tick| format!("{},a,write,hot,20", f64::from(tick) / 20.0)).collect();
+    let trace = format!("time,node,event,key,bytes\n{}\n", overwrites.join("\n"));
+    fs::write(dir.path().join("hot.csv"), trace).expect("writable");
+
+    for (sync, kind) in [("delta", "restart"), ("delta-tree", "restart"), ("delta-tree", "leave")] {
+        for (over, expected) in [("60ms", "lost keys 1 "), ("24s", "all replicas equal")] {
+            let scenario = format!(
+                r#"cluster = {{ nodes = 6, keys_per_node = 0 }}
+                network.latency = "100ms"
+                phases.measure = "40s"
+                fault = [
+                    {{ at = "1s", kind = "crash", nodes = [5] }},
+                    {{ at = "8s", kind = "{kind}", nodes = "0-4", over = "{over}", for = "1ms" }},
+                ]"#
+            );
+            let options = format!("--repetitions 1 --sync {sync} --trace hot.csv");
+            let text = simulate(dir.path(), &scenario, &options);
+            assert!(text.contains(expected), "{sync}, {kind}: {text}");
+        }
+    }
+}
+
+#[test]
+fn writes_after_a_total_loss_are_measured() {
+    let dir = TempDir::new().expect("a directory");
+    let scenario = r#"cluster = { nodes = 6, keys_per_node = 2 }
+        network.latency = "100ms"
+        phases.measure = "30s"
+        write = [{ at = "20s", node = 3, count = 30 }]
+        fault = [{ at = "8s", kind = "restart", nodes = "0-5", over = "60ms", for = "1ms" }]"#;
+    let text = simulate(dir.path(), scenario, "--repetitions 1");
+    assert!(text.contains("lost keys") && text.contains("convergence"), "{text}");
+}
+
+#[test]
 fn deleted_keys_are_not_lost() {
     let dir = TempDir::new().expect("a directory");
     let scenario = "cluster.nodes = 5\nworkload = {writes_per_second = 20, delete_fraction = 0.5}";

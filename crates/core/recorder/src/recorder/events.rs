@@ -115,22 +115,27 @@ impl Recorder<'_> {
         }
 
         // A new node writes its own keys before it has contact with others.
-        if !matches!(event, Event::Wrote { .. } | Event::Rejected { .. })
-            && self.truth.bootstrap.try_finish(node)
-        {
+        if !matches!(event, Event::Wrote { .. } | Event::Rejected { .. }) {
+            self.check_caught_up(node, at);
+        }
+        self.check_recovery(at);
+    }
+
+    #[inline(always)]
+    pub(super) fn check_caught_up(&mut self, node: NodeId, at: Time) {
+        if self.truth.bootstrap.try_finish(node) {
             self.truth.generations.record_caught_up(node, at);
             self.recent.record_caught_up(node, &self.truth);
         }
-        self.check_recovery(at);
     }
 
     fn record_write(&mut self, at: Time, node: NodeId, request_id: u64, dot: Dot) {
         if request_id == INITIAL_WRITE {
             self.truth.writes.record_initial_write(dot);
-            self.truth.keys.record_write(dot, None, dot.counter);
+            self.truth.keys.record_write(dot, None, &self.truth.writes);
         } else {
             let request = self.truth.writes.record_write(at, request_id, dot);
-            self.truth.keys.record_write(dot, request.as_ref(), self.truth.writes.last_initial(node));
+            self.truth.keys.record_write(dot, request.as_ref(), &self.truth.writes);
             self.recent.record_write(dot, &self.truth);
             self.observe(at, Observation::Wrote { node, dot, request: request.as_ref() });
             self.evict_if_due(at);
@@ -161,7 +166,7 @@ impl Recorder<'_> {
             return self.truth.writes.mark_unordered();
         }
 
-        self.truth.keys.record_stored(arrivals.iter().map(|&(node, _)| node), dot, progress.count);
+        self.truth.keys.record_stored(dot, arrivals, &self.truth.generations);
         if 2 * progress.count >= self.truth.generations.count_up()
             && !self.truth.writes.may_expire(dot.writer, progress.scheduled_at.unwrap_or(Time::ZERO))
         {

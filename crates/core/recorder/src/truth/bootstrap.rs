@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 
 use rumormill_protocol::{Dot, NodeId, NodeSet};
 
+use super::Generations;
+
 /// Tracks restarted and new nodes until they have the data that most nodes had when they started.
 #[derive(Debug)]
 pub(crate) struct Bootstrap {
@@ -53,8 +55,29 @@ impl Bootstrap {
         self.lagging_nodes.remove(&node);
     }
 
-    /// Stops waiting for a departed writer's data, which may expire.
-    pub(crate) fn record_leave(&mut self, writer: NodeId) {
+    /// Stops waiting for data that all live nodes are missing, and returns the nodes that were waiting.
+    /// Otherwise none of them would ever catch up, and no later write would be measured.
+    pub(crate) fn forget_lost_data(&mut self, generations: &Generations) -> Vec<NodeId> {
+        if self.lagging_nodes.len() < generations.count_up() {
+            return Vec::new();
+        }
+
+        let is_lost = |writer: &NodeId| {
+            self.lagging_nodes.values().all(|missing| {
+                missing.writes.contains_key(writer)
+                    || self.owners.contains(*writer) && !missing.arrived_writers.contains(*writer)
+            })
+        };
+        let lost: Vec<_> = (0..generations.nodes() as u32).map(NodeId).filter(is_lost).collect();
+        for &writer in &lost {
+            self.forget_writer(writer);
+        }
+
+        if lost.is_empty() { Vec::new() } else { self.lagging_nodes.keys().copied().collect() }
+    }
+
+    /// Stops waiting for a writer's data, because it is lost or may expire.
+    pub(crate) fn forget_writer(&mut self, writer: NodeId) {
         self.spread.remove(&writer);
         for missing_data in self.lagging_nodes.values_mut() {
             missing_data.writes.remove(&writer);

@@ -1,11 +1,10 @@
 //! Determines which keys must still exist at the end of a run.
 //!
 //! A key must persist if it ever reached a *survivor*, a node that stays up until the end. Survivors are
-//! known in advance from the fault plan, so we only need one counter per writer generation rather than the
-//! holders of each key.
+//! known in advance from the fault plan, so one counter per writer generation covers most keys.
 //!
 //! In a rolling restart, no node is a survivor at first. Some node is always up, though, so a key that every
-//! node has had must persist too.
+//! live node has had must persist too.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -16,7 +15,10 @@ use rumormill_net::{StateQuery, StateReport, WriterStatus};
 use rumormill_protocol::{Dot, Key, KeyExpiry, NodeId, Time, is_multi_writer};
 use rumormill_scenario::Scenario;
 
-use super::{GroundTruth, WriteRequest};
+use super::{
+    Generations, GroundTruth, WriteRequest, Writes,
+    spreading::{OwnedKey, SpreadingKeys},
+};
 use crate::InitialState;
 
 /// The keys of all writers. Shared keys belong to no writer, and are omitted.
@@ -25,8 +27,8 @@ pub(crate) struct ExpectedKeys {
     expiry: KeyExpiry,
     /// By node ID.
     writers: Vec<WriterKeys>,
-    /// The number of other nodes that a write must reach to persist, if all initial nodes will go down.
-    copies_without_survivor: Option<usize>,
+    /// The keys that need not persist yet.
+    spreading: SpreadingKeys,
 }
 
 #[derive(Debug, Default)]
@@ -41,10 +43,19 @@ struct WriterKeys {
     current: GenerationWrites,
     /// The protocol may drop the keys of the generations before this one.
     first_retained_generation: usize,
+    last_leave: Option<Leave>,
     /// For each key that the run has written, the version from which it exists. `None` after a delete.
     keys: BTreeMap<Key, Option<RequiredVersion>>,
     /// The hash of the last put to each key, since the writer last came up.
     values: BTreeMap<Key, u64>,
+}
+
+/// A graceful leave. The writer keeps its keys if all nodes learn of its return before they expire.
+#[derive(Clone, Copy, Debug)]
+struct Leave {
+    expires_at: Time,
+    /// The first generation whose keys were retained until the leave.
+    first_generation: usize,
 }
 
 /// The writes of one generation of a writer.
@@ -80,18 +91,11 @@ impl ExpectedKeys {
             }
         }
 
-        let nodes = scenario.cluster.nodes;
-        let will_all_stop = writers.iter().take(nodes).all(|writer| writer.remaining_stops > 0);
-        Self {
-            expiry: scenario.node.capabilities.key_expiry,
-            writers,
-            copies_without_survivor: will_all_stop.then(|| nodes - 1),
-        }
+        Self { expiry: scenario.node.capabilities.key_expiry, writers, spreading: SpreadingKeys::default() }
     }
 
-    /// Records a write. Initial writes have no request, and `last_initial` is the counter of the writer's
-    /// last one.
-    pub(crate) fn record_write(&mut self, dot: Dot, request: Option<&WriteRequest>, last_initial: u64) {
+    /// Records a write. Initial writes have no request.
+    pub(crate) fn record_write(&mut self, dot: Dot, request: Option<&WriteRequest>, writes: &Writes) {
         let Some(writer) = self.writers.get_mut(dot.writer.index()) else { return };
         writer.record_write(dot.counter);
 
@@ -101,16 +105,25 @@ impl ExpectedKeys {
         }
 
         writer.values.insert(request.key.clone(), request.hash);
-        let earlier = writer.required_version(&request.key, last_initial);
+        let earlier = writer.required_version(&request.key, writes.last_initial(dot.writer));
         // This write may supersede the earlier one in flight, so the earlier version only suffices if it has
         // already reached a survivor.
-        if !earlier.is_some_and(|required| writer.has_survived(required)) {
-            let required = RequiredVersion { generation: writer.ended.len(), counter: dot.counter };
-            writer.keys.insert(request.key.clone(), Some(required));
+        if earlier.is_some_and(|required| writer.has_survived(required, writer.first_retained_generation)) {
+            return;
+        }
+
+        let generation = writer.ended.len();
+        writer.keys.insert(request.key.clone(), Some(RequiredVersion { generation, counter: dot.counter }));
+        if earlier.is_some_and(|required| required.generation < generation) {
+            self.spreading.remove(&(dot.writer, request.key.clone()));
+        }
+        if writer.remaining_stops > 0 && writes.are_ordered() {
+            self.spreading.record_put(dot, &request.key);
         }
     }
 
     pub(crate) fn record_delete(&mut self, writer: NodeId, key: Key) {
+        self.spreading.remove(&(writer, key.clone()));
         if let Some(writer) = self.writers.get_mut(writer.index()) {
             writer.keys.insert(key, None);
         }
@@ -131,21 +144,39 @@ impl ExpectedKeys {
         self.writers.get(node.index()).is_some_and(|writer| writer.remaining_stops > 0)
     }
 
-    /// Records that `nodes` have `dot` and all earlier writes of that generation, apart from superseded ones.
-    /// So far, `copies` nodes have applied it.
+    /// Records that some nodes have `dot` and all earlier writes of that generation, apart from superseded
+    /// ones.
     #[inline]
-    pub(crate) fn record_stored(&mut self, nodes: impl IntoIterator<Item = NodeId>, dot: Dot, copies: usize) {
+    pub(crate) fn record_stored(&mut self, dot: Dot, arrivals: &[(NodeId, Time)], generations: &Generations) {
         let Some(writer) = self.writers.get(dot.writer.index()) else { return };
         // A writer that never goes down is itself a survivor, so all its writes must persist.
-        if writer.remaining_stops == 0 && writer.ended.is_empty() {
-            return;
+        if writer.remaining_stops > 0 || !writer.ended.is_empty() {
+            self.record_copies(dot, arrivals, generations);
         }
+    }
 
-        let mut holders = nodes.into_iter().filter_map(|node| self.writers.get(node.index()));
-        let is_everywhere = self.copies_without_survivor.is_some_and(|needed| copies >= needed);
-        if is_everywhere || holders.any(|holder| holder.remaining_stops == 0) {
+    fn record_copies(&mut self, dot: Dot, arrivals: &[(NodeId, Time)], generations: &Generations) {
+        let nodes =
+            || arrivals.iter().map(|&(node, _)| node).filter(|node| node.index() < generations.nodes());
+        let has_survivor = nodes().any(|node| !self.will_stop(node));
+        if has_survivor {
             self.require(dot);
         }
+
+        if let Some((key, is_everywhere)) = self.spreading.record_applied(dot, nodes(), generations)
+            && (has_survivor || is_everywhere)
+        {
+            self.require_key(&key);
+        }
+    }
+
+    /// Records that a spreading key must persist, even if its latest value doesn't.
+    fn require_key(&mut self, key: &OwnedKey) {
+        let Some(first) = self.spreading.remove(key) else { return };
+        if let Some(Some(required)) = self.writers[first.writer.index()].keys.get_mut(&key.1) {
+            required.counter = first.counter;
+        }
+        self.require(first);
     }
 
     /// Records that `dot` and the earlier writes of its generation must persist.
@@ -156,7 +187,12 @@ impl ExpectedKeys {
         generation.required = generation.required.max(dot.counter);
     }
 
-    pub(crate) fn record_down(&mut self, node: NodeId, at: Time) {
+    /// Records that `node` goes down. `generations` must still count it as up.
+    pub(crate) fn record_down(&mut self, node: NodeId, at: Time, generations: &Generations) {
+        for key in self.spreading.record_down(node, generations) {
+            self.require_key(&key);
+        }
+
         let Some(writer) = self.writers.get_mut(node.index()) else { return };
         writer.remaining_stops = writer.remaining_stops.saturating_sub(1);
         writer.stopped_at = Some(at);
@@ -168,10 +204,16 @@ impl ExpectedKeys {
     }
 
     /// Records that the node that just went down left gracefully.
-    pub(crate) fn record_leave(&mut self, node: NodeId) {
+    pub(crate) fn record_leave(&mut self, node: NodeId, at: Time) {
         let Some(writer) = self.writers.get_mut(node.index()) else { return };
         writer.has_announced_leave = true;
-        if self.expiry.after_leave.is_some() {
+        if let Some(retention) = self.expiry.after_leave
+            && !self.expiry.after_restart
+        {
+            writer.last_leave = Some(Leave {
+                expires_at: at + retention,
+                first_generation: writer.first_retained_generation,
+            });
             writer.first_retained_generation = writer.ended.len();
         }
     }
@@ -210,6 +252,11 @@ impl ExpectedKeys {
                 continue;
             }
 
+            let first_generation = match writer.last_leave.zip(truth.generations.known_to_all_at(node)) {
+                Some((leave, returned_at)) if returned_at < leave.expires_at => leave.first_generation,
+                _ => writer.first_retained_generation,
+            };
+
             let held = report.keys.get(&node);
             let unwritten = writer.initial_keys.iter().filter(|key| !writer.keys.contains_key(*key));
             for key in unwritten.chain(writer.keys.keys()) {
@@ -218,7 +265,9 @@ impl ExpectedKeys {
                     writer.values.get(key).is_some_and(|hash| !report.writes.contains(hash));
                 if has_wrong_value || held.is_none_or(|held| !held.contains(key)) {
                     let required = writer.required_version(key, truth.writes.last_initial(node));
-                    lost += u64::from(required.is_some_and(|required| writer.has_survived(required)));
+                    lost += u64::from(
+                        required.is_some_and(|required| writer.has_survived(required, first_generation)),
+                    );
                 }
             }
         }
@@ -242,8 +291,8 @@ impl WriterKeys {
         self.initial_keys.contains(key).then_some(RequiredVersion { generation: 0, counter: last_initial })
     }
 
-    fn has_survived(&self, required: RequiredVersion) -> bool {
+    fn has_survived(&self, required: RequiredVersion, first_generation: usize) -> bool {
         let generation = self.ended.get(required.generation).unwrap_or(&self.current);
-        required.generation >= self.first_retained_generation && required.counter <= generation.required
+        required.generation >= first_generation && required.counter <= generation.required
     }
 }
