@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Plants mistakes in a copy of the foca entry, and expects `league/run check` to find each one.
 
+It also measures a small load test, because the real ones are too slow for CI.
 RUMORMILL names the program [target/release/rumormill].
 """
 
@@ -21,6 +22,10 @@ OTHER_HASH = (RESULTS, '"event_hash": "', '"event_hash": "0')
 OTHER_METRIC = (RESULTS, '"bandwidth": ', '"bandwidth": 1')
 INEXACT = (ENTRY, "notes =", "repeats_exactly = false\nnotes =")
 NO_RESULTS = (RESULTS, "", None)
+SMALL_LOAD_TEST = [
+    ("scenarios/sustained.toml", "[cluster]", "[cluster]\nnodes = 4"),
+    ("scenarios/sustained.toml", "2mbit", "200kbit"),
+]
 # The edits, the exit code, and a part of the message.
 CASES = [
     ([OTHER_HASH], 1, "event_hash"),
@@ -38,11 +43,12 @@ CASES = [
 ]
 
 
-def check_copy(edits):
+def run_in_copy(edits, *arguments):
     with tempfile.TemporaryDirectory() as home:
         league = pathlib.Path(home, "league")
         shutil.copytree(ROOT / "league", league, ignore=shutil.ignore_patterns("target", "node_modules"))
         shutil.copy(ROOT / "Cargo.lock", home)
+        pathlib.Path(home, "examples").symlink_to(ROOT / "examples")
 
         for name, old, new in edits:
             text = (league / name).read_text()
@@ -52,13 +58,17 @@ def check_copy(edits):
             else:
                 (league / name).write_text(text.replace(old, new))
 
-        command = [league / "run", "check", "foca", "--scenario=crash", "--setting=default"]
+        command = [league / "run", *arguments]
         as_in_workflow = os.environ | {"RUMORMILL": str(PROGRAM), "RUMORMILL_CI_REQUIRE": "all"}
         return subprocess.run(command, env=as_in_workflow, capture_output=True, text=True, check=False)
 
 
 for edits, code, message in CASES:
-    done = check_copy(edits)
+    done = run_in_copy(edits, "check", "foca", "--scenario=crash", "--setting=default")
     if done.returncode != code or message not in (done.stderr if code else done.stdout):
         sys.exit(f"{edits}: expected exit code {code} and {message!r}, got {done.returncode}:\n{done.stderr}")
+
+done = run_in_copy(SMALL_LOAD_TEST, "tables", "rumormill", "--scenario=sustained")
+if done.returncode != 0:
+    sys.exit(f"cannot measure a load test:\n{done.stdout}{done.stderr}")
 print(f"check-league: {len(CASES)} cases passed")

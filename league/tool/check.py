@@ -64,7 +64,7 @@ def large_differences(saved, runs):
             old, new = (
                 [run.metrics.get(name, 0) for run in side if run.loss == loss] for side in (saved, runs)
             )
-            is_count = name in scenarios.METRICS and not scenarios.METRICS[name]
+            is_count = not scenarios.METRICS[name]
             allowed = (
                 TOLERANCE * statistics.mean(new)
                 + 2 * (max(new) - min(new))

@@ -138,19 +138,19 @@ def to_saved_unit(name, value):
     return round(value, 4) if unit else round(value)
 
 
-def read_load_test(_point, directory):
+def read_load_test(point, directory):
     summary = json.loads((directory / "summary.json").read_text())
     [test] = summary["load"]
 
     metrics = {"sustained": test["sustained"]}
     if test["sustained"] > 0:
         step = summary["rows"][test["row"]]["metrics"]
-        metrics |= {name: to_saved_unit(name, step[name]) for name in ("convergence-p99", "bandwidth")}
-        metrics["superseded"] = round(step.get("superseded", 0), 4)
+        step = {"superseded": 0} | step | metrics
+        metrics = {name: to_saved_unit(name, step[name]) for name in scenarios.ALL[point.scenario]}
 
     yield {
         "loss": 0.0,
-        "seed": summary["seed"],
+        "seed": summary["runs"][0]["seed"],
         "commit": summary["machine"]["commit"],
         "event_hash": short_hash([run["event_hash"] for run in summary["runs"]]),
         "verdict": test["limited_by"],

@@ -10,9 +10,11 @@ LOAD_THRESHOLD = "convergence-p99 <= 5s"
 
 # The unit in which each metric is saved, by its name in `rumormill keys metrics`.
 METRICS = {
+    "sustained": "writes/s",
     "bandwidth": "B/s",
     "bandwidth-cross-zone": "B",
     "convergence": "us",
+    "convergence-p99": "us",
     "delivery-p99": "us",
     "undelivered": "",
     "superseded": "%",
@@ -33,9 +35,9 @@ CHARTS = {
         ["bandwidth", "convergence", "delivery-p99", "undelivered", "superseded", "false-positives"],
     ),
 }
-# These run with the default settings. A load test has metrics of its own.
+# These run with the default settings.
 TABLES = {
-    LOAD_TEST: [],
+    LOAD_TEST: ["sustained", "convergence-p99", "bandwidth", "superseded"],
     "mass-crash": ["detection", "detection-per-observer-p99", "undetected", "false-positives"],
     "zones": ["bandwidth-cross-zone", "convergence", "undelivered"],
     "thousand": ["bandwidth", "detection"],

@@ -14,7 +14,6 @@ MULTIPLES = {
     "writes/s": [(1, "writes/s")],
     "": [(1, "")],
 }
-LOAD_UNITS = {"sustained": "writes/s", "convergence-p99": "us", "bandwidth": "B/s", "superseded": "%"}
 
 
 def plain(text):
@@ -27,12 +26,13 @@ def table(head, rows, alignment="--:"):
     return "\n".join(f"| {' | '.join(line)} |" for line in lines)
 
 
-def figure(runs, name, unit):
+def figure(runs, name):
     """Formats a metric's mean to three digits, with its standard deviation or, for counts, its range."""
     values = [run.metrics[name] for run in runs if name in run.metrics]
     if not values:
         return "–"
 
+    unit = scenarios.METRICS[name]
     mean = float(f"{statistics.mean(values):.3g}")
     factor, symbol = max(
         (multiple for multiple in MULTIPLES[unit] if multiple[0] <= mean), default=MULTIPLES[unit][0]
@@ -51,24 +51,25 @@ def figure(runs, name, unit):
 
 def of_points(scenario, heading, named_points):
     """A table with one row per (name, point) pair and loss rate."""
+    metrics = scenarios.ALL[scenario]
     rows = []
     if scenario == scenarios.LOAD_TEST:
         for name, point in named_points:
             [run] = results.read(point)
-            figures = [figure([run], *metric) for metric in LOAD_UNITS.items()]
+            figures = [figure([run], metric) for metric in metrics]
             if not run.metrics.get("sustained"):
                 figures[0] = "none"
             elif run.warnings:
                 figures[0] += ", not confirmed"
             rows.append([name, *figures, plain(run.verdict)])
-        return table([heading, *LOAD_UNITS, "bottleneck"], rows)
+        return table([heading, *metrics, "bottleneck"], rows)
 
     for loss in scenarios.losses(scenario):
         for name, point in named_points:
             runs = [run for run in results.read(point) if run.loss == loss]
-            figures = [figure(runs, metric, scenarios.METRICS[metric]) for metric in scenarios.ALL[scenario]]
+            figures = [figure(runs, metric) for metric in metrics]
             rows.append([f"{name}, {100 * loss:g}% loss" if loss else name, *figures])
-    return table([heading, *scenarios.ALL[scenario]], rows)
+    return table([heading, *metrics], rows)
 
 
 def of_defaults(scenario, entries):
