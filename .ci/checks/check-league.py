@@ -16,6 +16,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 PROGRAM = ROOT / os.environ.get("RUMORMILL", "target/release/rumormill")
 ENTRY = "entries/foca/entry.toml"
 RESULTS = "entries/foca/results/crash.jsonl"
+LOAD_TEST = pathlib.Path("scenarios", "sustained.toml")
 
 # An edit is (file, old string, new string), where `None` deletes the file.
 OTHER_HASH = (RESULTS, '"event_hash": "', '"event_hash": "0')
@@ -23,8 +24,8 @@ OTHER_METRIC = (RESULTS, '"bandwidth": ', '"bandwidth": 1')
 INEXACT = (ENTRY, "notes =", "repeats_exactly = false\nnotes =")
 NO_RESULTS = (RESULTS, "", None)
 SMALL_LOAD_TEST = [
-    ("scenarios/sustained.toml", "[cluster]", "[cluster]\nnodes = 4"),
-    ("scenarios/sustained.toml", "2mbit", "200kbit"),
+    (LOAD_TEST, "[cluster]", "[cluster]\nnodes = 4"),
+    (LOAD_TEST, "2mbit", "200kbit"),
 ]
 # The edits, the exit code, and a part of the message.
 CASES = [
