@@ -25,8 +25,13 @@ pub(crate) const LATENCIES_MIN: u32 = 3;
 
 /// A long step is extended until it has this number of writes.
 const LONG_WRITES: f64 = 1_000.0;
-/// No step is extended beyond this duration. The scenario can still request a longer one.
+/// The limit of that extension. The scenario can still request a longer step.
 const LONG_MAX: Duration = Duration::from_secs(120);
+
+/// A simulated long step has this many writes, however long they take. Otherwise, a protocol that loses a few
+/// percent at any load would pass once the rate is low enough to hide them. By the rule of three, 300 writes
+/// reveal a loss of 1% with a probability of 95%.
+const SIMULATED_LONG_WRITES_MIN: f64 = 300.0;
 
 /// A simulated long step is extended to this number of deliveries (writes × nodes). Small clusters get more
 /// writes, because they are fast to simulate.
@@ -115,6 +120,10 @@ impl StepPlan {
         };
 
         let target_duration = match next_step.length {
+            StepLength::Long if self.is_simulated && !has_churn => {
+                let seconds = (SIMULATED_LONG_WRITES_MIN / next_step.rate).ceil();
+                return long_duration.max(Duration::from_secs_f64(seconds));
+            }
             StepLength::Long => return long_duration,
             StepLength::Medium => Duration::from_secs(requested_duration.as_secs() / MEDIUM_DIVISOR)
                 .max(time_for(cheap_writes / MEDIUM_DIVISOR as f64)),

@@ -28,7 +28,7 @@ const SEEDS: usize = 3;
 /// A failure is confirmed by a second one at up to this multiple of its rate.
 const CONFIRMATION_FACTOR: f64 = 1.25;
 
-/// The lowest supported rate, in writes per second. At this rate, a step has only six writes.
+/// The lowest supported rate, in writes per second. At this rate, a short step has only six writes.
 pub(crate) const RATE_MIN: f64 = 0.05;
 
 /// Bounds on the rate increase per ramp-up step. The minimum takes two bisections to reach [`PRECISION`].

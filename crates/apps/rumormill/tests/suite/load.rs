@@ -201,7 +201,7 @@ fn faults_run_only_in_the_long_step_and_replay_from_saved_scenario() {
     }
 }
 
-/// Four nodes that each send at most 5 writes per second, or lose every 120th write.
+/// Four nodes that each send at most 5 writes per second, or lose writes at regular intervals.
 #[test]
 #[ignore = "requires Python; run by .ci/run"]
 fn send_queue_bottleneck_and_lost_writes_are_reported() {
@@ -229,6 +229,10 @@ fn send_queue_bottleneck_and_lost_writes_are_reported() {
 
     let lossy = planted("--set node.loses_each=120 --max-rate 10");
     assert!(number(&lossy["errors"]["undelivered"]) > 0.0, "{lossy:#}");
+
+    // A low rate must not hide a loss of 2.5%.
+    let slow = planted("--set node.loses_each=40 --rate 0.2 --max-rate 0.2");
+    assert_eq!(number(&slow["sustained"]), 0.0, "{slow:#}");
 }
 
 #[test]
