@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures how close real nodes come to this machine's limit, and prints a Markdown table.
 
-    scripts/machine-limit.py --out DIR                  three runs per row, in about 15 minutes
+    scripts/machine-limit.py --out DIR                  three runs per row, in about 30 minutes
     scripts/machine-limit.py --out DIR --base PROGRAM   also measures another version's boot time
     scripts/machine-limit.py --out DIR --largest 10000  also searches for the largest idle cluster
 

@@ -36,7 +36,7 @@ hosts-compare 7 compare with 40 nodes on four test hosts vs. one process (needs 
 cassandra 1 simulated Cassandra nodes
 cassandra-real 9 real Cassandra nodes (needs scripts/install-cassandra.sh, and 7 GB of memory)
 real-load 4 a load test of 100 real nodes
-machine-limit 15 real nodes vs. the floor benchmark
+machine-limit 30 real nodes vs. the floor benchmark
 criterion 16 all criterion benchmarks, with their default measurement times
 library 3 simulated and real memberlist (needs Go and golang-github-hashicorp-memberlist-dev)
 "
