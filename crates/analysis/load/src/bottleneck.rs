@@ -99,6 +99,16 @@ impl FailedStep {
         Diagnosis::Found(cause)
     }
 
+    /// Whether only undelivered writes failed this step, and they were so rare that a step with `writes`
+    /// might have none by chance (the rule of three).
+    pub(crate) fn has_losses_too_rare_for(&self, writes: f64) -> bool {
+        let is_due_to_loss = |failure: &StepFailure| matches!(failure, StepFailure::Threshold { value: Some(value), .. } if value.is_lower_bound);
+        let metrics = &self.result.metrics;
+        let lost_fraction = metrics.or_zero(metric::UNDELIVERED) / metrics.or_zero(metric::WRITES);
+
+        self.failures.iter().all(is_due_to_loss) && lost_fraction > 0.0 && writes * lost_fraction < 3.0
+    }
+
     fn diagnose_with_probes(&self, probes: &[Probe]) -> Diagnosis {
         let median_seconds = self.result.metrics.or_zero(metric::CONVERGENCE);
         let mut helpful = Vec::new();

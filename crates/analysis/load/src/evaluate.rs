@@ -26,6 +26,7 @@ pub(crate) enum StepFailure {
     Missing { arrived_fraction: f64 },
     GeneratorBehind { writes: u64 },
     Superseded { fraction: f64 },
+    TooFewWrites { lossy_rate: f64 },
     Corrupted,
     Unrecorded,
 }
@@ -33,7 +34,13 @@ pub(crate) enum StepFailure {
 impl StepFailure {
     /// Whether the cluster or the harness was too slow.
     pub(crate) const fn is_overload(&self) -> bool {
-        !matches!(self, Self::Threshold { is_latency: false, .. } | Self::Superseded { .. } | Self::Corrupted)
+        !matches!(
+            self,
+            Self::Threshold { is_latency: false, .. }
+                | Self::Superseded { .. }
+                | Self::TooFewWrites { .. }
+                | Self::Corrupted
+        )
     }
 }
 
@@ -53,6 +60,11 @@ impl fmt::Display for StepFailure {
             Self::GeneratorBehind { writes } => {
                 write!(out, "{} writes not offered on time", units::count(*writes))
             }
+            Self::TooFewWrites { lossy_rate } => write!(
+                out,
+                "too few writes to rule out the losses seen at {} (increase --duration)",
+                writes_per_second(*lossy_rate)
+            ),
             Self::Corrupted => out.write_str("received values have wrong checksums"),
             Self::Unrecorded => out.write_str("coordinator overloaded"),
             Self::Superseded { fraction } => write!(out, "{} superseded", units::percent(*fraction)),

@@ -31,7 +31,7 @@ const LONG_MAX: Duration = Duration::from_secs(120);
 /// A simulated long step has this many writes, however long they take. Otherwise, a protocol that loses a few
 /// percent at any load would pass once the rate is low enough to hide them. By the rule of three, 300 writes
 /// reveal a loss of 1% with a probability of 95%.
-const SIMULATED_LONG_WRITES_MIN: f64 = 300.0;
+pub(crate) const CONCLUSIVE_WRITES: f64 = 300.0;
 
 /// A simulated long step is extended to this number of deliveries (writes × nodes). Small clusters get more
 /// writes, because they are fast to simulate.
@@ -121,7 +121,7 @@ impl StepPlan {
 
         let target_duration = match next_step.length {
             StepLength::Long if self.is_simulated && !has_churn => {
-                let seconds = (SIMULATED_LONG_WRITES_MIN / next_step.rate).ceil();
+                let seconds = (CONCLUSIVE_WRITES / next_step.rate).ceil();
                 return long_duration.max(Duration::from_secs_f64(seconds));
             }
             StepLength::Long => return long_duration,

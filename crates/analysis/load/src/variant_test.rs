@@ -12,7 +12,7 @@ use crate::{
     bottleneck::{Diagnosis, FailedStep, Probe, ScaledResource, invalidated_by, with_scaled_resource},
     evaluate::{self, StepFailure, describe},
     light_load::LightLoad,
-    plan::StepPlan,
+    plan::{CONCLUSIVE_WRITES, StepPlan},
     search::{NextStep, RateSearch},
 };
 
@@ -97,7 +97,10 @@ impl<'a> VariantTest<'a> {
 
         // The default limit is still unknown at the light load.
         let thresholds = if is_light_load { Vec::new() } else { self.all_step_thresholds() };
-        let failures = evaluate::failures(step, run, &thresholds);
+        let mut failures = evaluate::failures(step, run, &thresholds);
+        if failures.is_empty() && step.is_long() && scaled_resource.is_none() {
+            failures.extend(self.check_sample_size(trial));
+        }
         let outcome = describe(index, step, run, &failures);
 
         // Leaving a step unrecorded makes it the next one again.
@@ -135,6 +138,17 @@ impl<'a> VariantTest<'a> {
         }
         self.search.record(step, &outcome);
         outcome
+    }
+
+    /// Real time and churn limit the length of a step, so a lower rate may merely hide the losses of a higher one.
+    fn check_sample_size(&self, trial: &Trial) -> Option<StepFailure> {
+        let writes = (trial.step.rate * trial.scenario.phases.measure.as_secs_f64()).round();
+        if writes >= CONCLUSIVE_WRITES {
+            return None;
+        }
+
+        let lossy = self.failed_steps.iter().find(|failed| failed.has_losses_too_rare_for(writes))?;
+        Some(StepFailure::TooFewWrites { lossy_rate: lossy.step.rate })
     }
 
     fn is_worth_repeating(&mut self, failed: &Run) -> bool {

@@ -201,6 +201,17 @@ fn faults_run_only_in_the_long_step_and_replay_from_saved_scenario() {
     }
 }
 
+/// foca loses about 3% of writes at any load, and churn limits each step to 30 s.
+#[test]
+#[ignore = "slow: simulates many steps"]
+fn backing_off_to_a_few_writes_hides_no_losses() {
+    let options = "--on sim --fidelity message --protocol foca --value-size 256B --rate 1 --seed 3 \
+        --set network.rate=2mbit --set cluster.cpu_per_packet=25us --set workload.leaves_per_second=0.05 \
+        --threshold convergence-p99<=5s";
+    let variant = load(dir().path(), options, 1);
+    assert_eq!(number(&variant["sustained"]), 0.0, "{variant:#}");
+}
+
 /// Four nodes that each send at most 5 writes per second, or lose writes at regular intervals.
 #[test]
 #[ignore = "requires Python; run by .ci/run"]
