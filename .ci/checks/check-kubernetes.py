@@ -8,7 +8,9 @@ A result that is saturated because the machine was busy still passes.
 """
 
 import concurrent.futures
+import json
 import pathlib
+import shlex
 import subprocess
 import sys
 import tempfile
@@ -52,6 +54,7 @@ def main():
             f"the namespace accepts a pod with default privileges: {plain.stderr}",
         )
 
+        run_check(pod_spec, program)
         # The pods of each group fit on two cores.
         for checks in [[cluster, missing_image], [throttled, too_little_memory, no_node, coordinator_killed]]:
             with concurrent.futures.ThreadPoolExecutor(len(checks)) as pool:
@@ -68,6 +71,34 @@ def run_check(check, program):
         finding = check(fleet)
         expect(not fleet.pods(), f"{fleet.name}: pods are left: {fleet.pods()}")
     print(f"-- {fleet.name}: passed in {time.monotonic() - started_at:.0f} s: {finding}", flush=True)
+
+
+def pod_spec(fleet):
+    """Validates the pod strictly, because `kubectl run` silently drops unknown fields."""
+    printed = fleet.run("--agents", "1", "--pod-cpu", "500m", "--dry-run").stdout
+    command = next(line for line in printed.splitlines() if line.startswith("kubectl run"))
+    pod = json.loads(shlex.split(command)[-1].removeprefix("--overrides="))
+    pod["kind"] = "Pod"
+    pod.setdefault("metadata", {})["name"] = "validated"
+    errors = validation_errors(pod)
+    expect(not errors, f"the pod is invalid: {errors}")
+
+    container = pod["spec"]["containers"][0]
+    container["resource"] = container.pop("resources")
+    expect("unknown field" in validation_errors(pod), "the server accepts a misspelled field")
+    return "the server knows every field"
+
+
+def validation_errors(pod):
+    done = subprocess.run(
+        ["kubectl", "create", "--namespace", NAMESPACE, "--dry-run=server", "--validate=strict", "-f", "-"],
+        input=json.dumps(pod),
+        capture_output=True,
+        text=True,
+        timeout=POD_SECONDS_MAX,
+        check=False,
+    )
+    return done.stderr if done.returncode else ""
 
 
 def cluster(fleet):

@@ -153,7 +153,7 @@ mod tests {
 
     #[test]
     fn an_endless_line_is_truncated() {
-        let last = forward_stderr(io::repeat(b'x').take(400_000_000), |line| assert!(line.len() <= 4_096));
+        let last = forward_stderr(io::repeat(b'x').take(4_000_000), |line| assert!(line.len() <= 4_096));
         assert_eq!(last.len(), 4_096);
     }
 

@@ -369,6 +369,7 @@ mod tests {
 
     /// Covers every pair of the listed fault kinds.
     #[test]
+    #[ignore = "slow: resolves 1,200 scenarios"]
     fn a_fault_targets_the_requested_number_of_nodes_or_is_rejected() {
         let kinds = [
             r#"kind = "crash""#,

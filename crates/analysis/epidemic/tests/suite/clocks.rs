@@ -96,6 +96,7 @@ fn push_by_timers(nodes: usize, random: &mut Random) -> f64 {
 }
 
 #[test]
+#[ignore = "slow: needs many large epidemics"]
 fn feedback_with_a_coin_leaves_the_residue_of_the_differential_equation() {
     for k in [1, 2, 3] {
         let epidemic =

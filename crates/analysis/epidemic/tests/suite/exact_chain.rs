@@ -5,6 +5,7 @@
 use rumormill_epidemic::{CallSchedule, Epidemic, Spread, StopRule};
 
 #[test]
+#[ignore = "slow: needs many large epidemics"]
 fn push_at_1_000_nodes() {
     let chain = Chain::new(1_000, Spread::Push, 1);
     assert!((chain.mean() - 18.038).abs() < 0.001);
@@ -13,6 +14,7 @@ fn push_at_1_000_nodes() {
 }
 
 #[test]
+#[ignore = "slow: needs many large epidemics"]
 fn push_pull_at_1_000_nodes() {
     let chain = Chain::new(1_000, Spread::PushPull, 1);
     assert!((chain.mean() - 9.151).abs() < 0.001);

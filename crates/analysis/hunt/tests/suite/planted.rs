@@ -53,6 +53,7 @@ fn a_correct_protocol_has_no_findings() {
 }
 
 #[test]
+#[ignore = "slow: runs a whole search"]
 fn a_bug_without_a_fault_is_found_first() {
     let finding = hunt_bug(Bug::AsksForEver);
     assert_eq!(faults(&finding), [(FaultKind::Crash, 0)], "only the follow-up crash");
@@ -74,6 +75,7 @@ fn the_shortest_pause_that_stops_a_timer_is_found() {
 }
 
 #[test]
+#[ignore = "slow: runs a whole search"]
 fn a_finding_omits_unnecessary_writes_and_crashes() {
     let finding = hunt_bug(Bug::MissesQuickRestarts);
     assert_eq!(faults(&finding), [(FaultKind::Restart, 1)]);

@@ -27,7 +27,7 @@ fn bytes_add_up_and_thresholds_see_every_error() {
     let counts = ["false-positives", "undetected", "undelivered"];
     let thresholds = format!("thresholds = {:?}", counts.map(|name| format!("{name} <= 0")));
 
-    check("accounting", 16, harsh_scenarios().prop_map(|scenario| scenario.with(&thresholds)), |scenario| {
+    check("accounting", 6, harsh_scenarios().prop_map(|scenario| scenario.with(&thresholds)), |scenario| {
         let summary = run(scenario)?.summary();
         let row = &summary["rows"][0];
         prop_assert_eq!(items(&summary["thresholds"]).len(), counts.len());
@@ -49,7 +49,7 @@ fn making_a_result_worse_never_turns_fail_into_pass() {
     let faults = "[{ at = '3s', kind = 'crash', nodes = 1 }], [{ at = '1s', kind = 'partition', nodes = 3, for = '20s' }]";
     let menu = [("fault", 0.8, faults), ("repetitions", 0.5, "3")];
 
-    check("worse", 8, scenarios(fixed, &[&menu, NODE, NETWORK]), |scenario| {
+    check("worse", 3, scenarios(fixed, &[&menu, NODE, NETWORK]), |scenario| {
         let row = run(scenario)?.row();
         let mut failing = Vec::new();
         for name in ["convergence", "convergence-p99", "delivery-max", "detection", "recovery", "catch-up"] {

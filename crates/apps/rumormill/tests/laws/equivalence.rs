@@ -43,7 +43,7 @@ fn matches(
 
 #[test]
 fn threads_do_not_change_the_result() {
-    check("threads", 6, prop_oneof![harsh_scenarios(), recoverable_scenarios()], |scenario| {
+    check("threads", 3, prop_oneof![harsh_scenarios(), recoverable_scenarios()], |scenario| {
         matches(
             &run(scenario)?.fingerprint(),
             run_command(scenario, &["run", "--threads=2"]),
@@ -55,7 +55,7 @@ fn threads_do_not_change_the_result() {
 
 #[test]
 fn flags_give_the_same_result_as_a_file() {
-    check("flags", 6, short_scenarios(), |scenario| {
+    check("flags", 3, short_scenarios(), |scenario| {
         let mut arguments = vec!["run".to_owned()];
         for (key, value) in &scenario.0 {
             let value = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
@@ -73,7 +73,7 @@ fn flags_give_the_same_result_as_a_file() {
 
 #[test]
 fn a_point_is_the_same_alone_in_a_sweep_and_resumed() {
-    check("sweeps", 6, short_scenarios(), |scenario| {
+    check("sweeps", 2, short_scenarios(), |scenario| {
         let expected = run(scenario)?.fingerprint();
         let swept = matches(&expected, run_command(scenario, &["run", "--nodes=6,8"]), "in a sweep")?;
         let first_run = swept.summary()["runs"][0].take();

@@ -4,7 +4,7 @@
 //! `cargo test` checks a fixed sample. For a campaign with new scenarios, set the number of cases per law:
 //!
 //! ```sh
-//! PROPTEST_CASES=200 cargo test --workspace --test laws
+//! PROPTEST_CASES=200 cargo test --test laws
 //! ```
 //!
 //! A failure is shrunk and printed as a scenario file. Once it is fixed, save the file in `cases/LAW/`, where

@@ -93,13 +93,23 @@ impl Outcome {
         self.json(&format!("{}/result.json", text(&run["directory"])))
     }
 
-    /// The event hashes, warnings and machine-independent metrics of the last row, one per element.
+    /// The warning codes and [measurements](Self::measurements) of the last row.
     pub(crate) fn fingerprint(&self) -> BTreeSet<String> {
         let summary = self.summary();
         let row = items(&summary["rows"]).last().expect("a row");
 
         let mut facts: BTreeSet<_> = warnings(row).into_iter().map(str::to_owned).collect();
-        facts.extend(runs_of(&summary, row).iter().map(|run| format!("hash {}", run["event_hash"])));
+        facts.extend(self.measurements());
+        facts
+    }
+
+    /// The event hashes and machine-independent metrics of the last row, one per element.
+    pub(crate) fn measurements(&self) -> BTreeSet<String> {
+        let summary = self.summary();
+        let row = items(&summary["rows"]).last().expect("a row");
+
+        let mut facts: BTreeSet<_> =
+            runs_of(&summary, row).iter().map(|run| format!("hash {}", run["event_hash"])).collect();
         for (name, value) in metrics(row).filter(|(name, _)| !MACHINE_METRICS.contains(name)) {
             facts.insert(format!("{name} = {value}"));
         }

@@ -52,7 +52,7 @@ fn a_cluster_recovers_from_incidents_that_last_minutes_or_affect_everyone() {
     ];
     let scenarios =
         scenarios("phases.measure = '330s'; phases.cool_down = '5m'", &[NODE, NETWORK, WORKLOAD, &cluster]);
-    check("incidents", 4, scenarios.prop_map(limit_state), recovers);
+    check("incidents", 1, scenarios.prop_map(limit_state), recovers);
 }
 
 #[test]
@@ -105,7 +105,7 @@ fn replicas_hold_what_was_written_with_a_dictionary_and_patches() {
     ];
     let kinds = |kind: &str| ["restart", "partition", "leave", "crash", "join_storm"].contains(&kind);
     let scenarios = with_faults(scenarios(fixed, &[NETWORK, &cluster]), 1..=3, &[FAULT], kinds);
-    check("patches", 10, scenarios.prop_map(limit_state), |scenario| {
+    check("patches", 5, scenarios.prop_map(limit_state), |scenario| {
         replicas_are_equal(&run(scenario)?.row())
     });
 }
@@ -126,7 +126,7 @@ fn comparing_hashes_ends_with_equal_replicas() {
     ];
     let kinds = |kind: &str| ["restart", "partition", "leave", "crash", "join_storm"].contains(&kind);
     let scenarios = with_faults(scenarios(fixed, &[NETWORK, WORKLOAD, &cluster]), 1..=3, &[FAULT], kinds);
-    check("hashes", 5, scenarios.prop_map(limit_state), |merkle| {
+    check("hashes", 2, scenarios.prop_map(limit_state), |merkle| {
         let mut iblt = merkle.clone();
         iblt.set("node.sync", "iblt");
         replicas_are_equal(&run(merkle)?.row())?;

@@ -1,12 +1,12 @@
 //! A setting either changes the result or is reported as unused.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, thread};
 
 use serde::Deserialize;
 
 use crate::{
     generator::BASE,
-    program::{KEYS, items, run_command, text},
+    program::{KEYS, Outcome, items, metric, run_command, text},
     scenario::Scenario,
 };
 
@@ -46,21 +46,36 @@ fn cases() -> Vec<Case> {
 
 #[test]
 fn a_setting_changes_the_result_or_is_reported_as_unused() {
-    let mut problems = Vec::new();
-    for case in cases() {
-        let scenario = Scenario::parse(BASE).with(SMALL).with(&case.scenario);
-        let before = measure(&scenario);
-
-        for setting in case.changes.iter().chain(&case.unused) {
-            let changed = apply(&scenario, setting);
-            let after = measure(&changed);
-            let is_reported = after.contains("settings-without-effect");
-            if is_reported != case.unused.contains(setting) || after == before {
-                problems.push(format!("`{setting}` is ignored or wrongly reported in\n{changed}"));
-            }
-        }
-    }
+    let cases = cases();
+    let problems: Vec<_> = thread::scope(|scope| {
+        let threads: Vec<_> = cases.iter().map(|case| scope.spawn(|| problems(case))).collect();
+        threads.into_iter().flat_map(|thread| thread.join().expect("the case runs")).collect()
+    });
     assert!(problems.is_empty(), "{}", problems.join("\n"));
+}
+
+fn problems(case: &Case) -> Vec<String> {
+    let scenario = Scenario::parse(BASE).with(SMALL).with(&case.scenario);
+    let before = measure(&scenario);
+    assert!(unused_warning(&before).is_none(), "a setting is already unused:\n{scenario}");
+
+    let mut problems = Vec::new();
+    for setting in case.changes.iter().chain(&case.unused) {
+        let changed = apply(&scenario, setting);
+        let after = measure(&changed);
+        let warning = unused_warning(&after);
+        let is_reported = warning.is_some();
+        let key = setting.split(' ').next().expect("a key");
+        let problem = match (has_effect(&before, &after), is_reported) {
+            (true, true) => "changes the result, but is reported as unused",
+            (false, false) => "is silently ignored",
+            _ if is_reported != case.unused.contains(setting) => "is in the wrong list",
+            _ if warning.is_some_and(|text| !text.contains(key)) => "is reported under another name",
+            _ => continue,
+        };
+        problems.push(format!("`{setting}` {problem}:\n{changed}"));
+    }
+    problems
 }
 
 #[test]
@@ -84,8 +99,28 @@ fn every_key_has_a_scenario_in_which_it_matters() {
     }
 }
 
-fn measure(scenario: &Scenario) -> BTreeSet<String> {
-    run_command(scenario, &["run"]).unwrap_or_else(|error| panic!("{error}\n{scenario}")).fingerprint()
+fn measure(scenario: &Scenario) -> Outcome {
+    run_command(scenario, &["run"]).unwrap_or_else(|error| panic!("{error}\n{scenario}"))
+}
+
+fn unused_warning(outcome: &Outcome) -> Option<String> {
+    let summary = outcome.summary();
+    let warning =
+        items(&summary["warnings"]).iter().find(|warning| warning["code"] == "settings-without-effect")?;
+    Some(text(&warning["text"]).to_owned())
+}
+
+/// Whether two results differ in their events or metrics. Warnings don't count.
+fn has_effect(before: &Outcome, after: &Outcome) -> bool {
+    if before.row()["conditions"]["backend"] == "sim" {
+        return before.measurements() != after.measurements();
+    }
+
+    // Real sockets don't guarantee that a run repeats exactly.
+    ["bandwidth", "convergence"].iter().any(|name| {
+        let [old, new] = [before, after].map(|outcome| metric(&outcome.row(), name).expect("a metric"));
+        (new / old - 1.0).abs() > 0.01
+    })
 }
 
 /// Applies a setting. A key of a list, such as `fault.at`, changes the first entry.

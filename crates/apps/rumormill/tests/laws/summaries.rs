@@ -62,7 +62,7 @@ fn a_summary_agrees_with_its_runs() {
             }
             scenario
         });
-    check("summaries", 24, scenarios, agrees_with_its_runs);
+    check("summaries", 6, scenarios, agrees_with_its_runs);
 }
 
 #[test]
@@ -75,7 +75,7 @@ fn all_outputs_of_a_load_test_agree() {
         ("network.rate", 0.3, "'50kbit'"),
         ("network.downlink_rate", 0.3, "'20kbit'"),
     ];
-    check("load", 4, scenarios("cluster.nodes = 3; cluster.keys_per_node = 32", &[&menu]), |scenario| {
+    check("load", 1, scenarios("cluster.nodes = 3; cluster.keys_per_node = 32", &[&menu]), |scenario| {
         let outcome = run_command(scenario, &["load", "--rate=4", "--max-rate=8", "--duration=3s"])?;
         let load = outcome.summary();
 

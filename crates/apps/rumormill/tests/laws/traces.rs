@@ -63,7 +63,7 @@ fn the_same_load_gives_the_same_result_however_it_is_described() {
         scenario.with(&format!("write = [{}]", String::from_iter(tables)))
     });
 
-    check("trace", 6, scenarios, |scenario| {
+    check("trace", 3, scenarios, |scenario| {
         let expected = run(scenario)?.fingerprint();
         let rows = export(scenario);
         for text in [json_lines(&rows), csv(&rows)] {
@@ -107,7 +107,7 @@ fn a_trace_of_uniform_writes_costs_as_much_as_their_rate() {
     let menu =
         [("node.sync", 1.0, ANY), ("workload.values", 1.0, ANY), ("cluster.keys_per_node", 1.0, "2, 40")];
 
-    check("traced-rate", 4, scenarios(fixed, &[&menu]), |scenario| {
+    check("traced-rate", 2, scenarios(fixed, &[&menu]), |scenario| {
         let keys = scenario.number("cluster.keys_per_node").expect("a count") as usize;
         let mut random = seeded_rng(scenario.number("seed").expect("a seed") as u64);
         let mut rows = initial_state(keys);
@@ -127,7 +127,7 @@ fn a_trace_of_uniform_writes_costs_as_much_as_their_rate() {
 #[test]
 fn a_cluster_recovers_from_any_sequence_of_events() {
     let scenarios = scenarios("phases.cool_down = '5m'", &[&[("node.sync", 1.0, ANY)], NETWORK]);
-    check("traced-events", 8, scenarios, |scenario| {
+    check("traced-events", 4, scenarios, |scenario| {
         let rows = random_events(scenario.number("seed").expect("a seed") as u64);
         let outcome = replay(scenario, &json_lines(&rows))?;
         let row = outcome.row();

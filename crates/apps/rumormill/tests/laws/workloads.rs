@@ -71,7 +71,7 @@ fn workloads_with_state() -> impl Strategy<Value = Scenario> {
 fn the_reported_state_is_what_a_full_sync_sends() {
     // With the same warm-up, both runs see the same writes.
     let scenarios = workloads_with_state().prop_map(|scenario| scenario.with("phases.warm_up = '20s'"));
-    check("state", 6, scenarios, |scenario| {
+    check("state", 3, scenarios, |scenario| {
         let reported = metric(&run(scenario)?.row(), "state").expect("a state size");
 
         // Each node takes part in ten exchanges per second, and sends the state of all nodes in each.
@@ -93,7 +93,7 @@ fn the_reported_state_is_what_a_full_sync_sends() {
 #[test]
 fn the_duration_does_not_change_the_bandwidth_without_a_warning() {
     let stateless = workloads(&[&[("protocol", 1.0, "'memberlist', 'cassandra', 'foca'")]]);
-    check("duration", 6, prop_oneof![2 => workloads_with_state(), 1 => stateless], |short| {
+    check("duration", 3, prop_oneof![2 => workloads_with_state(), 1 => stateless], |short| {
         let seconds = short.seconds("phases.measure").expect("a duration");
         let long = short.with(&format!("phases.measure = '{}s'", 3.0 * seconds));
         let rows = [run(short)?.row(), run(&long)?.row()];

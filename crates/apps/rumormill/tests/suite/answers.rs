@@ -12,6 +12,7 @@ fn run(dir: &Path, arguments: &str, code: i32) -> String {
 }
 
 #[test]
+#[ignore = "slow: simulates many runs"]
 fn a_sweep_of_settings_names_the_cheapest_row_that_passes() {
     let directory = tempfile::tempdir().expect("a temporary directory");
     let dir = directory.path();

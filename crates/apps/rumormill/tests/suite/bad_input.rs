@@ -4,11 +4,11 @@ use std::{fs, path::Path, process::Output};
 
 use crate::{
     process::clean_command,
-    support::{BINARY, assert_errors, assert_snapshot, error_message},
+    support::{assert_errors, assert_snapshot, binary, error_message},
 };
 
 fn rumormill(dir: &Path, arguments: &[&str]) -> Output {
-    let mut command = clean_command(BINARY);
+    let mut command = clean_command(binary());
     command.current_dir(dir).args(arguments).output().expect("the binary runs")
 }
 
@@ -115,7 +115,7 @@ fn a_scenario_cannot_choose_a_recipe() {
 fn rejection_with_limit(limit: &str, arguments: &str) -> String {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let script = format!("ulimit {limit} && exec \"$0\" {arguments}");
-    let output = clean_command("sh").current_dir(dir.path()).args(["-c", &script, BINARY]).output();
+    let output = clean_command("sh").current_dir(dir.path()).args(["-c", &script, binary()]).output();
     assert!(entries(dir.path()).is_empty(), "`{arguments}` created files");
     error_message(&output.expect("the shell runs"))
 }
@@ -124,8 +124,8 @@ fn rejection_with_limit(limit: &str, arguments: &str) -> String {
 #[cfg(target_os = "linux")]
 #[test]
 fn the_memory_check_respects_the_address_space_limit() {
-    // 10,000 real nodes need about 2 GB.
-    let message = rejection_with_limit("-v 1000000", "run --nodes 10k --dry-run");
+    // Simulated nodes need no file descriptors, whose limit would be reported first.
+    let message = rejection_with_limit("-v 1000000", "run --on sim --nodes 50k --dry-run");
     assert!(message.contains("memory"), "{message}");
 }
 
@@ -181,7 +181,7 @@ fn errors_escape_control_characters_and_color_only_their_labels() {
     assert!(!rejection(dir.path(), &arguments).contains('\u{1b}'));
 
     let output =
-        clean_command(BINARY).args(arguments).env("CLICOLOR_FORCE", "1").env_remove("NO_COLOR").output();
+        clean_command(binary()).args(arguments).env("CLICOLOR_FORCE", "1").env_remove("NO_COLOR").output();
     let colored = String::from_utf8(output.expect("the binary runs").stderr).expect("text");
     assert!(colored.starts_with("\u{1b}[31m"), "{colored:?}");
     assert!(!colored.contains("\u{1b}[2J"), "{colored:?}");
@@ -207,7 +207,6 @@ fn common_mistakes_get_a_hint() {
             ("run --watch 8080", "--watch=8080"),
             ("run --preset crash network.loss=5%", "--set KEY=VALUE"),
             ("compare foca,central", "--protocol foca,central"),
-            ("compare --protocol full,delta", "--sync"),
             ("compare --sync foca", "--protocol"),
             ("run central", "--protocol central"),
             ("check --nodes 10k", "--dry-run"),
@@ -229,7 +228,6 @@ fn common_mistakes_get_a_hint() {
             ("run --set network.loss 1%", "key=value"),
             ("run --export-json out.json", "--json > FILE"),
             ("run --warmup 3", "--set phases.warm_up="),
-            ("run --on sim --program serf", "`--on`"),
             ("run --on sim --hosts a,b", "--on fleet"),
             ("run --preset crash --duration 3s", "phases.measure"),
             ("run --threshold p(95)<500", "convergence-p99 < 500ms"),
@@ -248,7 +246,7 @@ fn mistaken_protocol_names_get_a_hint() {
         &[
             ("run --protocol memberlsit", "memberlist"),
             ("run --protocol swim", "SWIM"),
-            ("run --on sim --protocol serf", "`--on`"),
+            ("compare --protocol full,delta", "--sync"),
         ],
     );
 }
@@ -285,6 +283,25 @@ fn the_name_of_a_program_is_not_a_protocol() {
     );
     assert_rejected(&["run", "serf"], &["--program serf"]);
     assert_rejected(&["compare", "--protocol", "libp2p,foca"], &["--program libp2p-gossipsub"]);
+}
+
+#[cfg(all(feature = "programs", target_os = "linux"))]
+#[test]
+fn a_program_cannot_be_simulated() {
+    assert_errors(
+        "programs",
+        &[
+            ("run --on sim --program serf", "`--on`"),
+            ("run --program serf --set on=sim,local --print", "cannot be used with"),
+        ],
+    );
+    assert_rejected(&["run", "--on", "sim", "--protocol", "serf"], &["`run --program serf`, without `--on`"]);
+}
+
+#[cfg(not(all(feature = "programs", target_os = "linux")))]
+#[test]
+fn a_build_without_programs_suggests_a_library() {
+    assert_rejected(&["run", "--program", "serf"], &["Linux", "`programs` feature", "--library"]);
 }
 
 #[test]

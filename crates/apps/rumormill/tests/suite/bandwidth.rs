@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use crate::{
     process::clean_command,
-    support::{BINARY, codes, command, measure, messages, result, run_directory, text},
+    support::{binary, codes, command, measure, messages, result, run_directory, text},
 };
 
 /// A row of `nodes.csv`.
@@ -113,7 +113,7 @@ fn a_cassandra_result_states_the_model_limitations_once() {
         "2",
     ];
     let output =
-        clean_command(BINARY).current_dir(dir.path()).args(repeated).output().expect("the binary runs");
+        clean_command(binary()).current_dir(dir.path()).args(repeated).output().expect("the binary runs");
     assert_eq!(unwrapped(&String::from_utf8_lossy(&output.stdout)).matches(limitations).count(), 1);
 
     let (text, variant, _) = run(dir.path(), "--preset idle --protocol memberlist");

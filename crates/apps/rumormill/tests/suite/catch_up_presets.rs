@@ -18,6 +18,7 @@ fn metric(summary: &Value, name: &str) -> [f64; 2] {
 }
 
 #[test]
+#[ignore = "slow: runs several comparisons"]
 fn ratios_compare_catch_up_bytes_whatever_the_duration() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let dir = dir.path();

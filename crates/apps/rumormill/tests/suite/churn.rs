@@ -137,49 +137,6 @@ measure = "4s"
     assert_eq!(count(&run(dir.path(), SCENARIO, &[])["metrics"]["dropped"]), 0);
 }
 
-/// Two regressions. In one, the end of a handshake was lost, and the new node waited on a connection that its
-/// seed did not have. In the other, its announcement was lost, and no node knew about it.
-#[test]
-fn a_new_node_becomes_known_despite_packet_loss() {
-    const SCENARIO: &str = r#"
-name = "newcomer"
-[cluster]
-nodes = 5
-seeds = 1
-keys_per_node = 1
-[node]
-sync = "rumor"
-[network]
-latency = "1ms"
-loss = 0.2
-loss_burst = 5.0
-[phases]
-warm_up = "0s"
-measure = "20s"
-cool_down = "60s"
-[[fault]]
-at = "1s"
-kind = "join_storm"
-nodes = 1
-"#;
-
-    let dir = tempfile::tempdir().expect("a temporary directory");
-    for (fidelity, seeds) in [("quic", &["98", "147", "271", "293"][..]), ("message", &["35", "57", "170"])] {
-        for seed in seeds {
-            let variant = run(dir.path(), SCENARIO, &["--fidelity", fidelity, "--seed", seed]);
-            assert_eq!(
-                count(&variant["samples"]["join-propagation"]["observed"]),
-                1,
-                "{fidelity}, {seed}: the join never propagated"
-            );
-            assert!(
-                micros(&variant["metrics"]["join-propagation-max"]) < 30_000_000,
-                "{fidelity}, {seed}: {variant}"
-            );
-        }
-    }
-}
-
 /// A restarted node must learn about other restarts, and about nodes that died while it was down.
 #[test]
 fn a_run_ends_when_restarted_nodes_have_caught_up() {
@@ -217,6 +174,7 @@ nodes = 3
 }
 
 #[test]
+#[ignore = "slow: simulates many runs"]
 fn results_do_not_depend_on_threads() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     for (fidelity, numbers) in [("message", &["1", "2", "3"][..]), ("quic", &["1", "2"])] {

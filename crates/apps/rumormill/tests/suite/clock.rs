@@ -7,7 +7,7 @@ use serde_json::Value;
 use crate::{
     process::clean_command,
     support::{
-        BINARY, codes, command, count, measure, normalized_stdout, output, report_skipped, result, results,
+        binary, codes, command, count, measure, normalized_stdout, output, report_skipped, result, results,
     },
 };
 
@@ -21,6 +21,7 @@ fn difference(runs: &[Value], path: &str) -> f64 {
 }
 
 #[test]
+#[ignore = "slow: runs real nodes on several networks"]
 fn stepped_nodes_agree_with_simulated_packets() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     for network in ["", "--set network.latency=2500us", "--topology three-zones", "--set network.rate=1mbit"]
@@ -123,7 +124,8 @@ fn on_loopback(setup: &str) -> Option<Value> {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let script = format!(
         "ip link set lo up && {setup} && echo ready && \
-         '{BINARY}' run --repetitions 1 --nodes 8 --duration 3s --value-size 5kB --force --quiet --out out"
+         '{}' run --repetitions 1 --nodes 8 --duration 3s --value-size 5kB --force --quiet --out out",
+        binary()
     );
     let ended =
         clean_command("unshare").current_dir(dir.path()).args(["-rn", "sh", "-c", &script]).output().ok()?;
@@ -159,8 +161,9 @@ fn stepped_clock_tolerates_loopback_delay_and_detects_loss() {
 fn parallel_runs_match_kernel_counters() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let script = format!(
-        "ip link set lo up && echo ready && '{BINARY}' compare --nodes 12 --duration 10s --jobs 4 --quiet \
-         --out out"
+        "ip link set lo up && echo ready && '{}' compare --nodes 12 --duration 10s --jobs 4 --quiet \
+         --out out",
+        binary()
     );
     let ended = clean_command("unshare").current_dir(dir.path()).args(["-rn", "sh", "-c", &script]).output();
     if !ended.is_ok_and(|ended| ended.stdout.starts_with(b"ready")) {

@@ -12,7 +12,7 @@ use serde_json::Value;
 use crate::{
     process::clean_command,
     support::{
-        BINARY, bandwidth_by_type, measure, normalized_stdout, number, raw_command, read_json, results,
+        bandwidth_by_type, binary, measure, normalized_stdout, number, raw_command, read_json, results,
         summary,
     },
 };
@@ -20,7 +20,7 @@ use crate::{
 #[test]
 fn real_nodes_have_the_same_writes_and_crashes_in_all_variants() {
     let dir = tempfile::tempdir().expect("a temporary directory");
-    let output = clean_command(BINARY)
+    let output = clean_command(binary())
         .current_dir(dir.path())
         .args(["compare", "--nodes", "6", "--seconds", "3", "--json", "--quiet", "--out", "result"])
         .args(["--set", "node.sync_interval=200ms", "--repetitions", "1"])
@@ -109,6 +109,7 @@ fn push_pull_seconds(nodes: usize) -> f64 {
 }
 
 #[test]
+#[ignore = "slow: simulates hundreds of nodes"]
 fn the_periodic_variants_converge_like_a_model_of_push_and_pull() {
     for nodes in [100, 400] {
         let expected = push_pull_seconds(nodes);
@@ -140,6 +141,7 @@ fn full_state_crosses_a_link_in_both_directions_and_only_pushed_values_arrive_tw
 }
 
 #[test]
+#[ignore = "slow: runs several comparisons"]
 fn the_ratio_depends_neither_on_the_seed_nor_on_a_longer_warm_up() {
     let small = "--nodes 20 --duration 30s --set phases.crash_rounds=0";
     let baseline = simulated(small);
@@ -185,7 +187,7 @@ fn repetitions_keep_the_ratio_and_merge_their_histograms() {
         "compare --on sim --sync full,delta --nodes 10 --duration 10s --repetitions 3 --quiet --out all";
     for command in [compare, &format!("{compare} --overwrite"), &format!("{compare} --resume"), "report all"]
     {
-        let output = clean_command(BINARY)
+        let output = clean_command(binary())
             .current_dir(dir.path())
             .args(command.split(' '))
             .output()
@@ -219,6 +221,7 @@ fn a_digest_after_a_warm_boot_has_the_entropy_of_an_hour_of_writes() {
 }
 
 #[test]
+#[ignore = "slow: runs several comparisons"]
 fn tripling_the_default_duration_does_not_change_bandwidth() {
     let baseline = simulated("--nodes 40 --set phases.crash_rounds=0");
     let long = simulated("--nodes 40 --set phases.crash_rounds=0 --duration 105s");
@@ -235,6 +238,7 @@ fn default_rows(line: &str) -> Vec<Value> {
 }
 
 #[test]
+#[ignore = "slow: runs several comparisons"]
 fn a_row_is_the_same_alone_in_a_comparison_and_in_a_sweep() {
     let alone = &default_rows("run --sync delta --nodes 12 --rate 1")[0];
     let compared = &default_rows("compare --nodes 12 --rate 1")[2];

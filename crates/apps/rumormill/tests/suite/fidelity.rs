@@ -13,6 +13,7 @@ fn fidelities(variants: &[Value]) -> Vec<&str> {
 }
 
 #[test]
+#[ignore = "slow: runs real nodes on several networks"]
 fn the_default_agrees_with_stepped_nodes_on_difficult_networks() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     for options in [

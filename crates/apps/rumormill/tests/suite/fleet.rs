@@ -13,14 +13,13 @@ use std::{
     time::{Duration, Instant},
 };
 
-use k8s_openapi::api::core::v1::PodSpec;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 use tempfile::TempDir;
 
 use crate::{
     process::{ChildGuard, clean_command, is_running, parse_pid},
-    support::{self, BINARY, assert_errors, codes, count, error_message, report_skipped},
+    support::{self, assert_errors, binary, codes, count, error_message, report_skipped},
 };
 
 /// Timeout for the next line of output, generous because the machine may be busy.
@@ -52,7 +51,7 @@ exec sh -c \"exec $3\"
 ";
 
 fn command(dir: &Path, arguments: &[&str]) -> Command {
-    let mut command = clean_command(BINARY);
+    let mut command = clean_command(binary());
     command.current_dir(dir).args(arguments);
     command
 }
@@ -126,7 +125,7 @@ impl Coordinator {
         fs::set_permissions(&ssh, Permissions::from_mode(0o755)).expect("we own the path");
         let path = format!("{}:{}", dir.path().display(), env::var("PATH").unwrap_or_default());
 
-        let program = BINARY;
+        let program = binary();
         let arguments =
             ["run", "--preset", "idle", "--on", "fleet", "--hosts", "a,b", "--agent-program", program];
         let mut command = command(dir.path(), &arguments);
@@ -212,6 +211,7 @@ fn agents_exit_when_the_coordinator_is_killed() {
 }
 
 #[test]
+#[ignore = "slow: starts five fleets"]
 fn a_killed_agent_leaves_a_result_that_names_its_host() {
     let kill_in = |phase| {
         // The late crash keeps the cool-down busy.
@@ -244,7 +244,7 @@ fn failure_with(tool: &str, script: &str, options: &str) -> String {
          {options}"
     );
     let output = clean_command("sh")
-        .args(["-c", &line, BINARY, script])
+        .args(["-c", &line, binary(), script])
         .current_dir(dir.path())
         .output()
         .expect("`sh` is installed");
@@ -274,9 +274,9 @@ fn hanging_kubectl_times_out() {
     assert!(message.contains("3 s"), "{message}");
 }
 
-/// Round-trips the pod overrides through the official API types, which would drop unknown keys.
+/// `.ci/run kubernetes` has a real API server validate the same output.
 #[test]
-fn the_pod_spec_is_valid() {
+fn a_dry_run_prints_each_pod() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let arguments = "run --preset idle --on fleet --engine kubernetes --agents 4 --pod-cpu 500m --dry-run";
     let output =
@@ -292,14 +292,7 @@ fn the_pod_spec_is_valid() {
 
     let (_, pod) = text.lines().find_map(|line| line.split_once("--overrides=")).expect("the last option");
     let pod: Value = serde_json::from_str(pod.trim_matches('\'')).expect("it is JSON");
-    let spec = &pod["spec"];
-    let read = |spec: &Value| serde_json::from_value::<PodSpec>(spec.clone()).ok();
-    assert_eq!(serde_json::to_value(read(spec)).expect("plain data"), *spec);
-    assert_eq!(spec["containers"][0]["resources"]["limits"]["cpu"], "500m");
-
-    let mut wrong = spec.clone();
-    wrong["containers"][0]["resource"] = wrong["containers"][0]["resources"].take();
-    assert_ne!(serde_json::to_value(read(&wrong)).expect("plain data"), wrong, "a wrong key is detected");
+    assert_eq!(pod["spec"]["containers"][0]["resources"]["limits"]["cpu"], "500m");
     assert_eq!(fs::read_dir(dir.path()).expect("the path exists").count(), 0, "nothing is written");
 }
 
@@ -343,7 +336,7 @@ fn too_few_threads_or_descriptors_cause_an_error_instead_of_a_panic() {
     // That user may not have access to the build directory.
     assert!(
         clean_command("cp")
-            .arg(BINARY)
+            .arg(binary())
             .arg(dir.path().join("rumormill"))
             .status()
             .expect("`cp` is installed")

@@ -4,7 +4,7 @@ use std::{fs, path::Path, process::Output};
 
 use crate::{
     process::clean_command,
-    support::{BINARY, report_skipped},
+    support::{binary, report_skipped},
 };
 
 /// Runs a script on a 100 KiB tmpfs, or returns `None` if this machine can't mount one.
@@ -40,8 +40,8 @@ fn check(dir: &Path, script: &str, saved: &str) {
 fn full_disk_leaves_no_partial_chart_file() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let run = "run --preset idle --on sim --nodes 5 --seconds 5 --quiet --out result";
-    let ran = clean_command(BINARY).current_dir(dir.path()).args(run.split(' ')).output();
+    let ran = clean_command(binary()).current_dir(dir.path()).args(run.split(' ')).output();
     assert!(ran.expect("the binary runs").status.success());
     let fill = "head -c 200000 /dev/zero >full 2>/dev/null";
-    check(dir.path(), &format!("{fill}; '{BINARY}' report ../result --plot page.svg"), "full\n");
+    check(dir.path(), &format!("{fill}; '{}' report ../result --plot page.svg", binary()), "full\n");
 }

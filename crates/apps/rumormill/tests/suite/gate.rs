@@ -145,7 +145,8 @@ fn a_protocol_that_needs_no_catch_up_passes_the_diff() {
 fn a_vanished_row_fails_the_diff() {
     let directory = dir();
     let dir = directory.path();
-    let load = "load --max-rate 10 --duration 3s --threshold convergence<1m";
+    let load =
+        "load --max-rate 10 --value-size 16B --state-size 4kB --duration 3s --threshold convergence<1m";
 
     for measure in ["run --duration 5s", load] {
         for (out, sync) in

@@ -15,7 +15,7 @@ use regex_lite::{Captures, Regex};
 
 use crate::{
     process::clean_command,
-    support::{BINARY, REPOSITORY, report_skipped},
+    support::{REPOSITORY, binary, report_skipped},
 };
 
 /// These pages need hosts, several terminals or the reader's own code. Other checks run their examples.
@@ -92,7 +92,7 @@ fn run(dir: &Path, commands: &str) -> Option<String> {
     let script = PRELUDE.to_owned() + &scale_down(commands);
     let mut bash = clean_command("bash");
     let finished =
-        bash.current_dir(dir).env("RUMORMILL", BINARY).args(["-c", &script]).output().expect("bash");
+        bash.current_dir(dir).env("RUMORMILL", binary()).args(["-c", &script]).output().expect("bash");
 
     let output = String::from_utf8_lossy(&finished.stdout).into_owned();
     match finished.status.code() {

@@ -22,6 +22,7 @@ fn hunt_text(dir: &Path, options: &str, code: i32) -> String {
 }
 
 #[test]
+#[ignore = "slow: runs two whole searches"]
 fn search_is_clean_only_if_all_planned_runs_finish() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let search = "--protocol all-to-all --nodes 3 --faults slow --invariants agreement";
@@ -104,6 +105,7 @@ fn hunt_library(on_pause: &str) -> (Value, String) {
 }
 
 #[test]
+#[ignore = "slow: runs a whole search"]
 fn a_library_that_crashes_is_a_finding() {
     let (report, scenario) = hunt_library("kill -FPE $$");
     let finding = &report["findings"][0];
@@ -115,6 +117,7 @@ fn a_library_that_crashes_is_a_finding() {
 
 /// A busy machine can make one run look like a hang.
 #[test]
+#[ignore = "slow: runs a whole search"]
 fn a_hang_that_does_not_repeat_is_not_a_finding() {
     let (report, _) = hunt_library("mkdir hung 2>/dev/null && frozen=$last");
     assert!(report["held_invariants"].as_array().expect("a list").contains(&"library".into()), "{report:#}");

@@ -186,6 +186,7 @@ fn a_ratio_is_withheld_if_repeated_values_halve_it() {
 }
 
 #[test]
+#[ignore = "slow: runs several comparisons"]
 fn repeated_values_in_the_baseline_never_inflate_a_ratio_by_half() {
     let dir = dir();
     let mut random = rumormill_protocol::seeded_rng(1);

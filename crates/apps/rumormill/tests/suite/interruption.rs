@@ -15,7 +15,7 @@ use serde_json::Value;
 
 use crate::{
     process::{ChildGuard, clean_command, is_running, parse_pid},
-    support::{BINARY, codes, result, summary},
+    support::{binary, codes, result, summary},
 };
 
 /// A run that only ends when it is interrupted.
@@ -33,7 +33,7 @@ const LONG: [&str; 10] = [
 ];
 
 fn command(dir: &Path, arguments: &[&str]) -> Command {
-    let mut command = clean_command(BINARY);
+    let mut command = clean_command(binary());
     command.current_dir(dir).args(arguments).stdout(Stdio::null()).stderr(Stdio::piped());
     command
 }
@@ -146,7 +146,7 @@ fn an_unresponsive_library_is_killed_with_all_its_processes() {
 #[test]
 fn a_run_under_nohup_ignores_sighup() {
     let dir = tempfile::tempdir().expect("a temporary directory");
-    let command = [BINARY].into_iter().chain(LONG);
+    let command = [binary()].into_iter().chain(LONG);
     let mut run = ChildGuard::spawn(
         clean_command("nohup")
             .current_dir(dir.path())

@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use crate::{
     process::clean_command,
-    support::{self, BINARY, report_skipped, result},
+    support::{self, binary, report_skipped, result},
 };
 
 /// Runs a simulation and returns its measurements.
@@ -90,9 +90,10 @@ fn run_in_network_namespace(dir: &Path, options: &str) -> Option<String> {
     unshared("ip link set lo up").filter(|output| output.status.success())?;
 
     let script = format!(
-        "ip link set lo up; '{BINARY}' run --repetitions 1 --preset idle --nodes 10 --seconds 5 \
+        "ip link set lo up; '{}' run --repetitions 1 --preset idle --nodes 10 --seconds 5 \
          --quiet --out result {options} >&2; \
-         code=$?; cat /proc/net/snmp6 /proc/net/snmp; exit $code"
+         code=$?; cat /proc/net/snmp6 /proc/net/snmp; exit $code",
+        binary()
     );
     let output = unshared(&script)?;
     // Also accept exit code 3, which a run returns if the test machine is overloaded.

@@ -34,6 +34,7 @@ fn the_backend_depends_only_on_the_command() {
 }
 
 #[test]
+#[ignore = "slow: simulates hundreds of nodes"]
 fn a_sweep_simulates_all_rows_of_its_large_points() {
     let directory = tempfile::tempdir().expect("a temporary directory");
     let dir = directory.path();

@@ -51,6 +51,7 @@ fn dir() -> tempfile::TempDir {
 }
 
 #[test]
+#[ignore = "slow: runs several load tests"]
 fn only_the_users_settings_are_reported_as_unused() {
     let warns = |options: &str| {
         let stateless = "--on sim --nodes 5 --writers 2 --protocol memberlist --rate 1 --max-rate 1";
@@ -61,6 +62,7 @@ fn only_the_users_settings_are_reported_as_unused() {
 }
 
 #[test]
+#[ignore = "slow: runs a whole load test"]
 fn a_central_server_sustains_its_uplink_divided_by_the_bytes_of_a_write() {
     let dir = dir();
     let variant = load(dir.path(), &format!("{SMALL} --protocol central --set network.rate=10mbit"), 0);
@@ -82,6 +84,7 @@ fn a_central_server_sustains_its_uplink_divided_by_the_bytes_of_a_write() {
 }
 
 #[test]
+#[ignore = "slow: runs a whole load test"]
 fn all_to_all_sustains_the_packets_that_a_cpu_can_handle() {
     let dir = dir();
     let variant =
@@ -98,6 +101,7 @@ fn all_to_all_sustains_the_packets_that_a_cpu_can_handle() {
 }
 
 #[test]
+#[ignore = "slow: runs several load tests"]
 fn variants_share_twice_the_latency_of_the_slowest_as_their_limit() {
     let dir = dir();
     let options = "--on sim --fidelity message --nodes 10 --duration 10s --max-rate 20";
@@ -118,6 +122,7 @@ fn variants_share_twice_the_latency_of_the_slowest_as_their_limit() {
 }
 
 #[test]
+#[ignore = "slow: runs several load tests"]
 fn a_higher_convergence_limit_is_a_regression() {
     let dir = dir();
     let options = "--on sim --fidelity message --nodes 5 --duration 10s --max-rate 10 --sync delta";
@@ -169,6 +174,7 @@ fn failed_steps_decide_neither_the_exit_code_nor_the_junit_result() {
 }
 
 #[test]
+#[ignore = "slow: runs a whole load test"]
 fn superseded_writes_do_not_count_as_throughput() {
     let options =
         "--on sim --nodes 10 --sync digest --threshold convergence-p99<=30s --set cluster.keys_per_node=20";
@@ -181,6 +187,7 @@ fn superseded_writes_do_not_count_as_throughput() {
 }
 
 #[test]
+#[ignore = "slow: runs a whole load test"]
 fn faults_run_only_in_the_long_step_and_replay_from_saved_scenario() {
     let dir = dir();
     let scenario = "fault = [{ at = '2s', kind = 'crash', nodes = 1 }]\n[phases]\nmeasure = '10s'\n";
@@ -343,6 +350,7 @@ fn spike_without_backlog_recovers_once_its_writes_arrive() {
 }
 
 #[test]
+#[ignore = "slow: runs several load tests"]
 fn a_threshold_on_the_rate_sets_the_exit_code_and_diff_finds_a_lower_rate() {
     let dir = dir();
     let rate = number(&load(dir.path(), TINY, 0)["sustained"]);

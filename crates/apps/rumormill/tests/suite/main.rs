@@ -6,6 +6,7 @@ mod bandwidth;
 mod bytes;
 mod catch_up;
 mod catch_up_presets;
+mod check;
 mod churn;
 mod clock;
 mod command_line;
@@ -26,6 +27,8 @@ mod hunt;
 mod input;
 mod interruption;
 mod ipv6;
+#[cfg(feature = "iroh")]
+mod iroh;
 mod junit;
 mod large_clusters;
 mod layers;

@@ -128,7 +128,6 @@ fn one_choice_never_overrides_another() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     for options in [
         "--protocol rumormill,foca --set protocol=central",
-        "--program serf --set on=sim,local",
         "--state-size 1kB,2kB --set cluster.keys_per_node=1,4",
     ] {
         let message = error_message(&output(dir.path(), &format!("run {options} --print")));

@@ -209,6 +209,7 @@ phases = { measure = "20s", cool_down = "5s" }
 }
 
 #[test]
+#[ignore = "slow: simulates many runs"]
 fn a_paused_node_declares_no_live_node_dead() {
     const ASLEEP: &str = r#"
 fault = [{ at = "5s", kind = "pause", for = "15s", nodes = [1, 2, 3, 4, 5, 6, 7, 8, 9, 10] }]

@@ -13,6 +13,7 @@ fn mean_bandwidth(variant: &Value) -> f64 {
 }
 
 #[test]
+#[ignore = "slow: simulates hundreds of nodes"]
 fn a_pause_of_7_s_is_survived_and_a_crash_is_known_after_9_s_at_each_size() {
     for nodes in [3, 30, 300] {
         let mut scenario = format!("cluster.nodes = {nodes}\nphases.measure = '200s'\n");

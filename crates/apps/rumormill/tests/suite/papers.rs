@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use crate::support::{normalized_stdout, raw_command, summary};
 
-fn run(arguments: &str) -> Value {
+pub(crate) fn run(arguments: &str) -> Value {
     let papers = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../scenarios/papers");
     let out = tempfile::tempdir().expect("a temporary directory");
     normalized_stdout(raw_command(&papers, &format!("run {arguments} --quiet --out")).arg(out.path()), 0);

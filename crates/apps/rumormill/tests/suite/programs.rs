@@ -15,12 +15,12 @@ use serde_json::Value;
 
 use crate::{
     process::{ChildGuard, clean_command},
-    support::{BINARY, codes, number, result, run_directory},
+    support::{binary, codes, number, result, run_directory},
 };
 
 /// Runs a scenario in a directory and returns its variant.
 fn measure(dir: &Path, options: &str) -> Value {
-    let mut command = clean_command(BINARY);
+    let mut command = clean_command(binary());
     command.args(["run", "--quiet", "--overwrite", "--out"]).arg(dir).args(options.split_whitespace());
     let output = command.output().expect("the binary runs");
     // Also accept exit code 3, which a run returns if the test machine is overloaded.
@@ -150,7 +150,7 @@ fn a_check_ends_with_the_first_step_that_fails_and_shows_the_log() {
     fs::write(&recipe, text).expect("the directory is writable");
 
     let output =
-        clean_command(BINARY).args(["check", "--program"]).arg(&recipe).output().expect("the binary runs");
+        clean_command(binary()).args(["check", "--program"]).arg(&recipe).output().expect("the binary runs");
     let printed = String::from_utf8_lossy(&output.stderr);
     assert_eq!(output.status.code(), Some(2), "{printed}");
     for part in ["30 s", "events.value", "steady_after", "fixed_detector"] {
@@ -173,7 +173,7 @@ fn an_interrupted_boot_ends() {
     let recipe = dir.path().join("silent.toml");
     fs::write(&recipe, format!("start = \"exec sleep {mark}\"\nready = 'never'\n")).expect("it is writable");
 
-    let mut command = clean_command(BINARY);
+    let mut command = clean_command(binary());
     command.args(["run", "--preset", "idle", "--nodes", "200", "--program"]).arg(&recipe);
     let mut run = ChildGuard::spawn(command.arg("--out").arg(dir.path().join("out")));
     while count(&mark) == 0 {
@@ -211,7 +211,7 @@ fn a_killed_run_leaves_no_processes_and_the_next_one_removes_its_files() {
 
     let begin = |out: &str| {
         let options = "run --preset idle --program sleeper.toml --nodes 5 --seconds 1 --quiet --out";
-        let mut command = clean_command(BINARY);
+        let mut command = clean_command(binary());
         command.current_dir(dir).env("TMPDIR", &temporary).args(options.split(' ')).arg(out);
         ChildGuard::spawn(command.stdout(Stdio::null()).stderr(Stdio::null()))
     };

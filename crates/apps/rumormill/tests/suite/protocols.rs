@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use crate::{
     process::clean_command,
-    support::{self, BINARY, codes, count, number},
+    support::{self, binary, codes, count, number},
 };
 
 /// The coordinator of the protocol central crashes, and later three other nodes.
@@ -35,7 +35,7 @@ phases = { measure = "60s", cool_down = "60s" }
 fn results(arguments: &[&str]) -> Vec<Value> {
     let out = tempfile::tempdir().expect("a temporary directory");
     let path = out.path().join("run");
-    let run = clean_command(BINARY)
+    let run = clean_command(binary())
         .args(arguments)
         .args(["--on", "sim", "--repetitions", "1", "--quiet", "--out"])
         .arg(&path)
@@ -124,7 +124,7 @@ fn a_preset_applies_to_the_compared_protocols_that_have_it() {
 fn a_setting_that_no_protocol_has_is_rejected() {
     let out = tempfile::tempdir().expect("a temporary directory");
     let rejected = |protocols: &str| {
-        let run = clean_command(BINARY)
+        let run = clean_command(binary())
             .args([
                 "compare",
                 "--protocol",
@@ -184,7 +184,7 @@ fn a_saved_scenario_repeats_a_simulated_run_without_options() {
     let out = tempfile::tempdir().expect("a temporary directory");
     let run = |arguments: &[&str], name: &str| {
         let path = out.path().join(name);
-        let run = clean_command(BINARY)
+        let run = clean_command(binary())
             .args(arguments)
             .args(["--json", "--quiet", "--out"])
             .arg(&path)
@@ -211,7 +211,7 @@ fn a_saved_scenario_repeats_a_simulated_run_without_options() {
 #[test]
 fn the_help_names_each_protocol() {
     for command in ["run", "compare"] {
-        let output = clean_command(BINARY).args([command, "--help"]).output();
+        let output = clean_command(binary()).args([command, "--help"]).output();
         let help = String::from_utf8(output.expect("the program runs").stdout).expect("text");
         for protocol in rumormill::standard_registry().protocols().iter() {
             assert!(help.contains(protocol.name), "{command} --help is missing {}", protocol.name);
@@ -231,7 +231,7 @@ fn every_protocol_runs_or_rejects_each_preset_and_mixed_faults() {
         scenarios.extend(presets().map(|preset| vec!["--preset", preset]));
 
         for scenario in scenarios {
-            let run = clean_command(BINARY)
+            let run = clean_command(binary())
                 .arg("run")
                 .args(&scenario)
                 .args(["--protocol", protocol, "--nodes", "10", "--on", "sim"])

@@ -7,13 +7,13 @@ use serde_json::{Value, json};
 use crate::{
     process::clean_command,
     support::{
-        BINARY, assert_snapshot, error_message, number, output, read_json, result, run_directories,
+        assert_snapshot, binary, error_message, number, output, read_json, result, run_directories,
         run_directory,
     },
 };
 
 fn rumormill(dir: &Path, arguments: &[&str]) -> (Option<i32>, String) {
-    let output = clean_command(BINARY).current_dir(dir).args(arguments).output().expect("the binary runs");
+    let output = clean_command(binary()).current_dir(dir).args(arguments).output().expect("the binary runs");
     let printed = [output.stdout, output.stderr].concat();
     (output.status.code(), String::from_utf8(printed).expect("text"))
 }
@@ -60,7 +60,7 @@ fn a_run_without_writes_has_a_chart() {
     assert!(message.contains(".svg"), "{message}");
 
     // An empty PATH hides the converter.
-    let output = clean_command(BINARY)
+    let output = clean_command(binary())
         .current_dir(dir.path())
         .env("PATH", "")
         .args(["report", "idle", "--plot", "p.pdf"])
@@ -278,6 +278,7 @@ fn results_from_an_older_version_are_rejected_with_a_hint() {
 
 /// The series is computed as events arrive, independently of the summary.
 #[test]
+#[ignore = "slow: simulates many runs"]
 fn the_time_series_agrees_with_the_summary() {
     const PAUSE: &str = r#"--set fault=[{at="5s",kind="pause",nodes=1,for="4s"}]"#;
     for options in [

@@ -1,10 +1,11 @@
 //! Helpers for running the binary and reading its results.
 
 use std::{
-    fs,
+    env, fs,
     io::{self, Write},
     path::{Path, PathBuf},
     process::{Command, Output},
+    sync::LazyLock,
     thread,
 };
 
@@ -13,8 +14,13 @@ use serde_json::Value;
 
 use crate::process::clean_command;
 
-pub(crate) const BINARY: &str = env!("CARGO_BIN_EXE_rumormill");
 pub(crate) const REPOSITORY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../..");
+
+/// The binary under test. CI sets `RUMORMILL_TEST_BINARY` to run the slow tests on a release build.
+pub(crate) fn binary() -> &'static str {
+    static OVERRIDE: LazyLock<Option<String>> = LazyLock::new(|| env::var("RUMORMILL_TEST_BINARY").ok());
+    OVERRIDE.as_deref().unwrap_or(env!("CARGO_BIN_EXE_rumormill"))
+}
 
 /// Reports that this machine cannot run the current test, or a part of it. `.ci/run` lists these lines at its
 /// end.
@@ -26,7 +32,7 @@ pub(crate) fn report_skipped(why: &str) {
 
 /// Builds a command that runs in `dir`, splitting `arguments` at whitespace.
 pub(crate) fn raw_command(dir: &Path, arguments: &str) -> Command {
-    let mut command = clean_command(BINARY);
+    let mut command = clean_command(binary());
     command.current_dir(dir).args(arguments.split_whitespace());
     command
 }

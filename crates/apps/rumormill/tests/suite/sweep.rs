@@ -13,7 +13,7 @@ use serde_json::Value;
 
 use crate::{
     process::{ChildGuard, clean_command},
-    support::{BINARY, command, output, raw_command, summary},
+    support::{binary, command, output, raw_command, summary},
 };
 
 const FILE: &str = r#"
@@ -128,6 +128,7 @@ fn check_the_summary_files(dir: &Path, runs: &[Value]) {
 }
 
 #[test]
+#[ignore = "slow: needs runs that last long enough to interrupt"]
 fn a_killed_matrix_keeps_finished_runs_and_resumes() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let dir = dir.path();
@@ -212,8 +213,10 @@ fn resume_reruns_changed_inputs_and_keeps_earlier_runs() {
     assert_eq!(resume(dir, "--nodes 4 --values values"), 3);
     assert_eq!(resume(dir, "--nodes 4"), 0);
 
-    let other_build =
-        format!("cp '{BINARY}' other && echo >> other && ./other run out/scenario.toml --resume --out out");
+    let other_build = format!(
+        "cp '{}' other && echo >> other && ./other run out/scenario.toml --resume --out out",
+        binary()
+    );
     if cfg!(target_os = "linux") {
         assert_eq!(measured_runs(clean_command("sh").current_dir(dir).args(["-c", &other_build])), 3);
     }
@@ -259,7 +262,7 @@ fn a_failed_threshold_causes_exit_code_1() {
     let code_of = |command: &str, threshold: &str| {
         let mut arguments: Vec<_> = command.split(' ').collect();
         arguments.extend(["--threshold", threshold]);
-        let run = clean_command(BINARY).args(arguments).current_dir(dir.path()).output();
+        let run = clean_command(binary()).args(arguments).current_dir(dir.path()).output();
         let run = run.expect("the program runs");
         (run.status.code(), String::from_utf8_lossy(&run.stdout).into_owned())
     };

@@ -106,6 +106,7 @@ fn a_threshold_must_pass_at_every_selected_point() {
 }
 
 #[test]
+#[ignore = "slow: runs several comparisons"]
 fn a_comparison_is_short_and_has_colors_only_on_request() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     for (lists, lines_max) in [
@@ -131,6 +132,7 @@ fn a_comparison_is_short_and_has_colors_only_on_request() {
 }
 
 #[test]
+#[ignore = "slow: simulates many runs"]
 fn diff_checks_node_settings_but_only_reports_a_different_workload() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let dir = dir.path();
@@ -175,6 +177,7 @@ fn a_load_test_with_a_list_draws_a_curve() {
 }
 
 #[test]
+#[ignore = "slow: runs several load tests"]
 fn compare_load_and_a_resumed_sweep_check_every_row() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let dir = dir.path();

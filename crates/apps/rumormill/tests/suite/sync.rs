@@ -22,6 +22,7 @@ fn event_hash(variant: &Value) -> &str {
 }
 
 #[test]
+#[ignore = "slow: runs several comparisons"]
 fn run_and_compare_simulate_the_same_events() {
     let names: Vec<_> = SyncStrategy::all().map(SyncStrategy::name).collect();
     for warm_up in ["", "phases.warm_up = '1s'"] {
@@ -113,6 +114,7 @@ fn pushing_to_all_other_nodes_takes_one_round() {
 }
 
 #[test]
+#[ignore = "slow: runs several comparisons"]
 fn a_strategy_is_behind_exactly_when_its_link_cannot_carry_it() {
     // Each node sends 10 × 20 kB twice per second, which is 3.2 Mbit/s.
     let scenario = "cluster = { nodes = 10, keys_per_node = 20, value_bytes = 1000 }\nworkload.writes_per_second = 2\nphases.measure = '8s'";
@@ -201,6 +203,7 @@ fn a_comparison_reports_only_settings_that_affect_no_row() {
 }
 
 #[test]
+#[ignore = "slow: runs a whole load test"]
 fn sweeps_repetitions_and_load_tests_show_both_warnings() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let options = "--on sim -q -n 3 -d 8s --sync full --state-size 20kB --set network.rate=200kbit --set \

@@ -81,6 +81,7 @@ fn parallel_runs_have_a_track_per_variant() {
 }
 
 #[test]
+#[ignore = "slow: runs a whole load test"]
 fn a_load_test_charts_its_steps_as_they_finish() {
     let arguments = "load --on sim -n 3,300 -d 10s --set network.rate=300kbit --watch";
     wait_for_page(arguments, &["RUNNING", r#"data-chart="load-latency""#, r#"data-chart="timeline""#]);

@@ -117,6 +117,7 @@ fn a_small_sample_gets_a_warning_only_if_it_changes_the_bandwidth() {
 
 /// An agent with the wrong values would still have the same versions, so compare state sizes.
 #[test]
+#[ignore = "slow: uploads a large file"]
 fn agents_boot_with_the_values_of_the_file() {
     let dir = tempfile::tempdir().expect("a directory");
     let text = write_lines(dir.path(), "values", 30_000);
@@ -144,6 +145,7 @@ fn a_shrinking_state_causes_a_drift_warning() {
 }
 
 #[test]
+#[ignore = "slow: runs several comparisons"]
 fn simulated_messages_have_the_bytes_of_quic_packets_with_json() {
     let dir = tempfile::tempdir().expect("a directory");
     let results = |fidelity| {

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use crate::{
     process::clean_command,
-    support::{BINARY, count, micros, result, run},
+    support::{binary, count, micros, result, run},
 };
 
 /// Half of the mean round trips that IBM Cloud measured between Dallas, Washington and Frankfurt, in
@@ -75,7 +75,7 @@ phases.measure = "10s"
     fs::write(dir.path().join("there/scenario.toml"), SCENARIO).expect("writable");
 
     let run = |scenario: &str, out: &str| -> Value {
-        let mut command = clean_command(BINARY);
+        let mut command = clean_command(binary());
         command.current_dir(dir.path()).args([
             "run",
             scenario,

@@ -1,6 +1,6 @@
 //! Checks that sending events through agents' reports changes no metric.
 
-use std::{collections::VecDeque, net::SocketAddr, time::Duration};
+use std::{collections::VecDeque, net::SocketAddr, ops::Range, time::Duration};
 
 use rumormill_fleet::{EventQueue, encode_report};
 use rumormill_harness::{
@@ -210,10 +210,20 @@ fn event_metrics(mut run: Run) -> String {
 
 #[test]
 fn random_scenarios_have_the_same_metrics_through_agents() {
+    assert_same_metrics(0..8);
+}
+
+#[test]
+#[ignore = "slow: simulates many runs"]
+fn more_random_scenarios_have_the_same_metrics_through_agents() {
+    assert_same_metrics(8..50);
+}
+
+fn assert_same_metrics(seeds: Range<u64>) {
     let registry = Registry::new([rumormill_node::all()]);
     let mut has_superseded_writes = false;
     let mut has_catch_up = false;
-    for seed in 0..50 {
+    for seed in seeds {
         let scenario = random_scenario(&registry, seed);
         let direct = measure(&registry, &scenario, 0);
         let reported = measure(&registry, &scenario, scenario.total_nodes().div_ceil(NODES_PER_AGENT));

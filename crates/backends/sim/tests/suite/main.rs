@@ -10,6 +10,7 @@ mod experiment;
 mod faults;
 mod fidelity;
 mod fixed_writes;
+mod joins;
 mod known_failures;
 mod limits;
 mod memory;

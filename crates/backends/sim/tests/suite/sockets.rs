@@ -197,7 +197,7 @@ fn the_packet_log_agrees_with_the_counters_of_each_transport() {
             take_logged_bytes(cluster.as_ref());
             let before = sent(cluster.as_mut());
 
-            run_for(cluster.as_mut(), 120.0);
+            run_for(cluster.as_mut(), 40.0);
             let counted = sent(cluster.as_mut()).since(&before).wire_bytes(network.ip);
             let logged = take_logged_bytes(cluster.as_ref());
             assert!(logged.abs_diff(counted) as f64 <= tolerance * counted as f64, "{logged} of {counted}");

@@ -67,6 +67,7 @@ fn differences(protocol: &str, fault: &str) -> Vec<String> {
 
 /// A warm boot never triggers the detector warm-up warning, so this must hold for every protocol.
 #[test]
+#[ignore = "slow: simulates long warm-ups"]
 fn detection_is_the_same_after_the_default_warm_up_and_after_ten_minutes() {
     let registry = registry();
     let found: Vec<String> = thread::scope(|scope| {
@@ -90,6 +91,7 @@ fn mean_detection_us(protocol: &str, settings: &[&str]) -> f64 {
 
 /// Joining nodes start with empty arrival windows, so all of their samples are measured.
 #[test]
+#[ignore = "slow: simulates long warm-ups"]
 fn phi_intervals_match_after_warm_boot_and_after_joining() {
     for (protocol, settings) in
         [("cassandra", &["node.fd_max_interval=2s"][..]), ("cassandra", &["node.fd_max_interval=1day"])]

@@ -54,6 +54,7 @@ fn violations(variant: &Run) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "slow: simulates 36 faults"]
 fn the_correct_protocol_recovers_from_each_fault() {
     let faults = [
         "partition\"",
@@ -78,6 +79,7 @@ fn the_correct_protocol_recovers_from_each_fault() {
 }
 
 #[test]
+#[ignore = "slow: runs every planted bug"]
 fn each_bug_violates_an_invariant_under_its_fault() {
     const CRASH: &str = r#"{at = "15s", kind = "crash", nodes = [6]}"#;
     const RESTART: &str = r#"{at = "95s", kind = "restart", for = "5s", nodes = [6]}"#;

@@ -86,6 +86,7 @@ fn isolated_node_does_not_spread_false_positives() {
 
 /// Each side declares the other dead, and surviving connections deliver those updates after healing.
 #[test]
+#[ignore = "slow: simulates many partitions"]
 fn even_split_causes_no_false_positives_within_a_side() {
     let plain = both().map(|config| Config { lifeguard: Lifeguard::OFF, ..config });
     for config in both().into_iter().chain(plain) {

@@ -129,6 +129,7 @@ fn error_percent_of_transfers(store: &NodeStore, id_encoding: IdEncoding, transf
 }
 
 #[test]
+#[ignore = "slow: averages thousands of transfers"]
 fn state_estimates_are_unbiased_after_few_and_many_writes() {
     for (kind, values) in KINDS {
         // Boot with values of the same kind as the later writes, and of a different kind.
@@ -147,6 +148,7 @@ fn state_estimates_are_unbiased_after_few_and_many_writes() {
 }
 
 #[test]
+#[ignore = "slow: averages thousands of transfers"]
 fn bundles_have_the_writes_and_the_length_of_their_pages() {
     const TRANSFERS: u64 = 20_000;
     let message = |page| Message {
