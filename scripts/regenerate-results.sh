@@ -69,7 +69,7 @@ main() {
     scratch=$(mktemp -d)
     images=docs/images
     [[ -z $quick ]] || images=$scratch
-    trap "rm -rf '$scratch'" EXIT
+    trap 'rm -rf "$scratch"' EXIT
     for name in "${names[@]}"; do
         local started_at=$SECONDS
         directory=bench-results/$name
@@ -128,7 +128,7 @@ compression() {
 
 optimizations() {
     local home=$directory changes=(--value-size 1kB --change 5%)
-    local common=(compare --on sim --runs 1 ${quick:+--nodes 10} --set phases.crash_rounds=0 --set node.patches=false,true)
+    local common=(compare --on sim --runs 1 ${quick:+--nodes 10} --set phases.crash_rounds=0 --set 'node.patches=false,true')
 
     run "${common[@]}" --set node.compression=none,zstd,dictionary
     directory=$home/default save summary.json scenario.toml
@@ -140,7 +140,7 @@ optimizations() {
 
 strategies() {
     local home=$directory nodes=10,100,1k,10k
-    local common=(compare --on sim --sync digest,delta,merkle,iblt --runs 1 --set phases.crash_rounds=0)
+    local common=(compare --on sim --sync 'digest,delta,merkle,iblt' --runs 1 --set phases.crash_rounds=0)
     [[ -z $quick ]] || nodes=10,20
 
     run "${common[@]}" --nodes "$nodes"

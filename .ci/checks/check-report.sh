@@ -48,6 +48,7 @@ print(f"{len(results)} results match the schema")
 PYTHON
     "$python" .ci/checks/read-histograms.py "$home"/{compare,faults}
     # The example script from the guide.
+    # shellcheck disable=SC2016 # The backticks are Markdown.
     sed -n '/^```python$/,/^```$/{/^```/!p}' docs/reference/results.md | "$python" - "$home/compare/histograms/delta.hlog"
     "$python" .ci/checks/report-in-chromium.py ${SCREENSHOTS:+--screenshots "$SCREENSHOTS"} \
         --charts bandwidth,convergence,detection,message-types,percentiles,timeline \

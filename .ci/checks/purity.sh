@@ -55,10 +55,8 @@ dependencies() {
 }
 
 self_test() {
-    local copy
     copy=$(mktemp -d)
-    # Expanded now: the trap runs when the variable is gone.
-    trap "rm -rf '$copy'" EXIT
+    trap 'rm -rf "$copy"' EXIT
     mkdir -p "$copy/.ci/checks"
     cp "$1/Cargo.toml" "$1/Cargo.lock" "$copy"
     cp "$1/.ci/checks/sans-io.clippy.toml" "$copy/.ci/checks"

@@ -25,7 +25,7 @@ main() {
     entries=$here/../../../league/entries
     sources=$1 out=$(realpath -m "$2")
     home=$(mktemp -d)
-    # The variable is expanded here, because it no longer exists when the trap runs.
+    # shellcheck disable=SC2064 # The local variable no longer exists when the trap runs.
     trap "rm -rf '$home'" EXIT
     library=$(sed -n 's/^module //p' "$sources/go.mod")
     copy=$home/src/$library

@@ -1,3 +1,4 @@
+# shellcheck shell=sh
 # Starts an agent on a host, first requesting the executable if it is missing. upload.rs strips the comments
 # and joins the lines, so every statement needs its semicolon. The login shell is unknown, so avoid single
 # quotes and backslashes.
@@ -16,6 +17,7 @@ file=$(command -v rumormill);
 if [ -f "$file" ] && [ "$(sum "$file")" = "$hash" ]; then say ready; exec "$file" "$@"; fi;
 # Another user can plant a directory or symlink in /tmp at any time, so enter the directory, verify where we
 # are, and use only relative paths afterward. `env` bypasses the shell's cached pwd.
+# shellcheck disable=SC3067 # dash, bash and BusyBox all have `test -O`.
 enter() {
     mkdir -p "$1" && cd -P "$1" && parent=$(env pwd -P) && mkdir -p "$2" && cd -P "./$2" &&
     [ "$(env pwd -P)" = "${parent%/}/$2" ] && [ -O . ] && chmod 700 . &&
@@ -32,8 +34,10 @@ if [ -f "$file" ] && [ "$(sum "$file")" = "$hash" ]; then :; else
     for unpack in "zstd -d" "gzip -d" cat; do command -v "${unpack% *}" >/dev/null && break; done;
     say send "${unpack% *}";
     read -r size && head -c "$size" | $unpack >"$part";
+    # shellcheck disable=SC2015 # The cleanup should run if any of the three fails.
     [ "$(sum "$part")" = "$hash" ] && chmod 700 "$part" && mv -f "$part" "$file" ||
         { rm -f "$part"; say damaged "$PWD"; exit 1; };
 fi;
+# shellcheck disable=SC2086 # Word splitting joins the lines of the answer.
 answer=$("$file" --version 2>&1 </dev/null) || { say failed $answer "(exit code $?)"; exit 1; };
 say ready; exec "$file" "$@"

@@ -1,3 +1,4 @@
+# shellcheck shell=sh
 # Measures the path to the node at $1 with ping and iperf3, printing one line per measurement.
 echo ready
 if [ -z "$1" ]; then
