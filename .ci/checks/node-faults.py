@@ -663,12 +663,17 @@ def campaign(lab):
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("case", choices=CASES)
+    task = parser.add_mutually_exclusive_group(required=True)
+    task.add_argument("case", nargs="?", choices=CASES)
+    task.add_argument("--list", action="store_true", help="print the names of all cases")
     parser.add_argument("--sync", default="delta-tree")
     parser.add_argument("--steps", type=int, default=200, help="length of the campaign")
     parser.add_argument("--seed", type=int, default=1, help="seed of the campaign")
     parser.add_argument("--unshared", action="store_true", help=argparse.SUPPRESS)
     args = parser.parse_args()
+    if args.list:
+        print(*CASES, sep="\n")
+        return
     if not args.unshared:
         os.execvp("unshare", ["unshare", "--net", "--mount", sys.executable, *sys.argv, "--unshared"])
 

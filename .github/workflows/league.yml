@@ -45,9 +45,9 @@ jobs:
         with:
           persist-credentials: false
       # The toolchains of the saved results.
-      - run: |
-          rustup toolchain install 1.95.0 --profile minimal
-          rustup default 1.95.0
+      - uses: ./.github/actions/rust
+        with:
+          toolchain: 1.95.0
       - uses: actions/setup-go@v7
         with:
           go-version: 1.26.8

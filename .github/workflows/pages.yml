@@ -1,5 +1,4 @@
-# Publishes the book on GitHub Pages.
-# The repository needs "GitHub Actions" as the source of its pages (Settings, Pages).
+# Publishes the book on GitHub Pages, once "GitHub Actions" is chosen as their source (Settings, Pages).
 name: pages
 
 on:
@@ -16,7 +15,28 @@ concurrency:
   group: pages
 
 jobs:
+  settings:
+    runs-on: ubuntu-latest
+    timeout-minutes: 5
+    outputs:
+      source: ${{ steps.pages.outputs.source }}
+    steps:
+      - id: pages
+        env:
+          GH_TOKEN: ${{ github.token }}
+        run: |
+          if answer=$(gh api "repos/$GITHUB_REPOSITORY/pages" --jq .build_type 2>&1); then
+            echo "source=$answer" >>"$GITHUB_OUTPUT"
+          elif [[ $answer == *"HTTP 404"* ]]; then
+            echo "::notice::The book wasn't published, because GitHub Pages isn't enabled."
+          else
+            echo "$answer" >&2
+            exit 1
+          fi
+
   publish:
+    needs: settings
+    if: needs.settings.outputs.source == 'workflow'
     runs-on: ubuntu-latest
     timeout-minutes: 30
     environment:

@@ -1,5 +1,5 @@
 # Builds binaries and a container image, and publishes them for a tag such as v0.1.0. CONTRIBUTING.md has the
-# steps before the tag. If you start the workflow by hand on a branch, it only builds the binaries.
+# steps before the tag. If you start the workflow by hand on a branch, it publishes nothing.
 name: release
 
 on:
@@ -11,6 +11,9 @@ permissions:
   contents: read
 
 jobs:
+  checks:
+    uses: ./.github/workflows/all.yml
+
   build:
     strategy:
       matrix:
@@ -25,6 +28,7 @@ jobs:
       TARGET: ${{ matrix.target }}
     steps:
       - uses: actions/checkout@v7
+      # What we publish is built without a cache.
       - run: |
           rustup toolchain install 1.95 --profile minimal --target "$TARGET"
           rustup default 1.95
@@ -36,7 +40,7 @@ jobs:
 
   release:
     if: github.ref_type == 'tag'
-    needs: build
+    needs: [checks, build]
     runs-on: ubuntu-latest
     timeout-minutes: 20
     permissions:

@@ -1,0 +1,49 @@
+# Runs the steps of `.ci/run all` every night, and before a release. benchmarks.yml has already counted the
+# instructions of each push.
+name: all
+
+on:
+  schedule:
+    - cron: "17 3 * * *"
+  workflow_dispatch:
+  workflow_call:
+
+permissions:
+  contents: read
+
+jobs:
+  gate:
+    uses: ./.github/workflows/ci.yml
+
+  extra:
+    name: ${{ matrix.steps }}
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - steps: long-tests planted-bugs campaign programs
+          - steps: iroh no-programs
+          - steps: node node-faults watch prometheus
+          - steps: libraries league
+          - steps: hosts slurm
+          # Parts of these report that they did not run, on a busy machine or without cgroup v1.
+          - steps: action kubernetes
+            require: none
+    runs-on: ubuntu-latest
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v7
+      - uses: ./.github/actions/rust
+        with:
+          cache-key: ${{ matrix.steps }}
+      - if: contains(matrix.steps, 'league')
+        uses: actions/setup-go@v7
+        with:
+          # The hashes of the league need this version.
+          go-version: 1.26.8
+          cache: false
+      - name: Allow the user namespaces that the tests create
+        run: sudo sysctl --ignore kernel.apparmor_restrict_unprivileged_userns=0
+      - run: .ci/run ${{ matrix.steps }}
+        env:
+          RUMORMILL_CI_REQUIRE: ${{ matrix.require || 'all' }}
