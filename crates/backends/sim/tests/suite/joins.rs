@@ -12,8 +12,6 @@ const SEED: usize = 0;
 const NEWCOMER: usize = NODES - 1;
 const LATENCY_SECONDS: f64 = 0.01;
 
-/// If the end of the handshake is lost, the new node waits on a connection that its seed doesn't have. If its
-/// announcement is lost, it knows every node, but none of them knows it.
 #[test]
 fn a_join_survives_an_outage_that_starts_at_any_point() {
     for fidelity in [Fidelity::Message, Fidelity::Quic] {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::world::{World, contact, put, with_peers};
 use rumormill_node::{Config, Peers};
-use rumormill_protocol::{Command, NodeId, Output, Protocol};
+use rumormill_protocol::{Command, NodeId, Output, Protocol, Status};
 
 const MINUTE: Duration = Duration::from_secs(60);
 
@@ -84,4 +84,50 @@ fn new_nodes_join_although_two_of_three_seed_nodes_are_down() {
     }
     world.run(Duration::from_secs(1));
     assert!(world.live().all(|node| node.view().alive() > 4));
+}
+
+const NEWCOMER: NodeId = NodeId(4);
+
+/// A cluster with uniform peers, which a new node is about to join through node 0.
+fn world_with_newcomer() -> World {
+    let mut world = World::warm(NEWCOMER.0, &with_peers(Peers::Uniform));
+    world.add_node(NEWCOMER.0);
+    world.command(NEWCOMER, Command::Join { seeds: vec![contact(0)] });
+    world
+}
+
+fn count_aware_of_newcomer(world: &World) -> usize {
+    let old_nodes = world.live().take(NEWCOMER.index());
+    old_nodes.filter(|node| node.view().status(NEWCOMER) == Status::Alive).count()
+}
+
+/// The new node waits on a connection that its seed doesn't have.
+#[test]
+fn a_new_node_becomes_known_although_the_end_of_its_handshake_is_lost() {
+    let mut world = world_with_newcomer();
+    world.muted = Some(NEWCOMER);
+    world.partition(&[NodeId(0)], &[NEWCOMER]);
+    world.run(Duration::from_secs(3));
+    world.forget_connection(NodeId(0), NEWCOMER);
+    assert_eq!(count_aware_of_newcomer(&world), 0);
+
+    world.muted = None;
+    world.heal();
+    world.run(Duration::from_secs(3));
+    assert_eq!(count_aware_of_newcomer(&world), 4);
+}
+
+/// The new node knows every node, but none of them knows it.
+#[test]
+fn a_new_node_becomes_known_although_its_announcement_is_lost() {
+    let mut world = world_with_newcomer();
+    // Only its Hello gets through, which it sends after one hop.
+    world.run(Duration::from_millis(7));
+    world.muted = Some(NEWCOMER);
+    world.run(Duration::from_secs(3));
+    assert_eq!(count_aware_of_newcomer(&world), 0);
+
+    world.muted = None;
+    world.run(Duration::from_secs(3));
+    assert_eq!(count_aware_of_newcomer(&world), 4);
 }

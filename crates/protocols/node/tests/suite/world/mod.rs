@@ -39,6 +39,8 @@ pub(crate) struct World {
     pub(crate) bytes: BTreeMap<MessageCategory, (usize, usize)>,
     /// The probability that a datagram is lost.
     pub(crate) loss: f64,
+    /// A node whose messages are all lost, although it can still open connections.
+    pub(crate) muted: Option<NodeId>,
     /// Whether messages are delivered without being encoded.
     pub(crate) skip_encoding: bool,
     config: Config,
@@ -72,6 +74,7 @@ impl World {
             hellos: 0,
             values: 0,
             loss: 0.0,
+            muted: None,
             skip_encoding: false,
             config: config.clone(),
             links: BTreeSet::new(),
@@ -199,6 +202,12 @@ impl World {
         }
     }
 
+    /// Closes a connection at `node` alone. The peer notices once it sends something.
+    pub(crate) fn forget_connection(&mut self, node: NodeId, peer: NodeId) {
+        self.links.remove(&(node.min(peer), node.max(peer)));
+        self.notify_link(node, peer, ConnectionEvent::Down);
+    }
+
     /// Injects a message that appears to come from `from`.
     pub(crate) fn forge(&mut self, from: NodeId, to: NodeId, body: Body) {
         let message = Message { id_encoding: IdEncoding::FullId, compression: Compression::None, body };
@@ -303,6 +312,7 @@ impl World {
             return;
         }
         match channel {
+            _ if self.muted == Some(from) => {}
             Channel::Stream if self.partitioned.contains(&(from, to)) => self.held.push((from, to, body)),
             Channel::Datagram if self.partitioned.contains(&(from, to)) => {}
             Channel::Datagram if self.loss > 0.0 && self.random.random_bool(self.loss) => {}
