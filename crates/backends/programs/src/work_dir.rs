@@ -2,8 +2,10 @@
 //! next run removes it.
 
 use std::{
-    env, fs, io,
-    os::unix::fs::MetadataExt,
+    env,
+    fs::{self, Permissions},
+    io,
+    os::unix::fs::{MetadataExt, PermissionsExt},
     path::{Path, PathBuf},
 };
 
@@ -36,7 +38,10 @@ impl WorkDir {
         }
 
         for _ in 0..ATTEMPTS_MAX {
-            let directory = tempfile::Builder::new().prefix(PREFIX).tempdir_in(parent)?;
+            let directory = tempfile::Builder::new()
+                .prefix(PREFIX)
+                .permissions(Permissions::from_mode(0o700))
+                .tempdir_in(parent)?;
             if let Some(lock) = lock(directory.path()) {
                 return Ok(Self { directory, _lock: lock });
             }
@@ -100,6 +105,13 @@ fn has_only_nodes(path: &Path) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn other_users_have_no_access() {
+        let parent = tempfile::tempdir().expect("a temporary directory");
+        let directory = WorkDir::within(parent.path()).expect("writable");
+        assert_eq!(directory.path().metadata().expect("it exists").mode() & 0o777, 0o700);
+    }
 
     #[test]
     fn only_directories_of_killed_runs_are_removed() {

@@ -81,7 +81,7 @@ fn may_be_finished(directory: &Path) -> bool {
     let file = directory.join(RESULT);
     match result::read(&file) {
         Ok(run) => !run.verdict.unfinished,
-        Err(_) => file.symlink_metadata().is_ok_and(|found| found.is_file()),
+        Err(_) => file.is_file(),
     }
 }
 
@@ -130,5 +130,5 @@ fn saved_fingerprint(directory: &Path) -> Option<Hash> {
 fn free_path(parent: &Path, run: &Path) -> PathBuf {
     let name = run.file_name().unwrap_or_default().display();
     let mut paths = (1..u32::MAX).map(|number| parent.join(format!("{name}.{number}")));
-    paths.find(|path| path.symlink_metadata().is_err()).expect("a directory has fewer entries")
+    paths.find(|path| !path.exists()).expect("a directory has fewer entries")
 }

@@ -2,7 +2,7 @@
 
 use std::{fs, os::unix::fs::symlink};
 
-use crate::support::command;
+use crate::support::{command, error_message, output};
 
 #[test]
 fn an_untrusted_result_cannot_reach_files_outside_its_directory() {
@@ -54,4 +54,25 @@ fn an_untrusted_result_cannot_reach_files_outside_its_directory() {
         assert!(!text.contains("SECRET"), "{name}: {text}");
     }
     assert_eq!(fs::read_to_string(path("private.json")).expect("the file is preserved"), secret);
+}
+
+#[test]
+fn overwriting_an_untrusted_result_deletes_no_other() {
+    let directory = tempfile::tempdir().expect("a temporary directory");
+    let dir = directory.path();
+    let run = |options: &str| output(dir, &format!("run --on sim -n 5 -d 2s --quiet {options}"));
+    for out in ["--out mine", "--out untrusted"] {
+        assert!(run(out).status.success());
+    }
+
+    // The second name has the same number as the first.
+    symlink("../mine", dir.join("untrusted/unfinished-1")).expect("writable");
+    fs::write(dir.join("untrusted/unfinished-01"), "").expect("writable");
+    for policy in ["--overwrite", "--resume"] {
+        assert!(error_message(&run(&format!("--out untrusted {policy}"))).contains("unfinished-1"));
+        assert!(dir.join("mine/summary.json").exists());
+    }
+
+    symlink("mine", dir.join("latest")).expect("writable");
+    assert!(run("--out latest --overwrite").status.success(), "the user chose this link");
 }

@@ -47,13 +47,20 @@ pub fn read_if_present(directory: &Path, name: &str) -> io::Result<Option<Vec<u8
     }
 }
 
-/// Applies [`reject_link`] recursively.
-pub(super) fn reject_links_below(path: &Path) -> io::Result<()> {
-    reject_link(path)?;
-    fs::read_dir(path).into_iter().flatten().try_for_each(|entry| reject_links_below(&entry?.path()))
+/// Applies [`reject_link`] to everything below a directory. A subdirectory that can't be listed is an error too,
+/// because it could hide a link.
+pub(super) fn reject_links_below(directory: &Path) -> io::Result<()> {
+    for entry in fs::read_dir(directory)? {
+        let path = entry?.path();
+        reject_link(&path)?;
+        if path.is_dir() {
+            reject_links_below(&path)?;
+        }
+    }
+    Ok(())
 }
 
-pub(super) fn reject_link(path: &Path) -> io::Result<()> {
+fn reject_link(path: &Path) -> io::Result<()> {
     if fs::symlink_metadata(path).is_ok_and(|found| !found.is_file() && !found.is_dir()) {
         return Err(io::Error::other(format!(
             "refusing to follow `{}`, which is a symlink or special file",

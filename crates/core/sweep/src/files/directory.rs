@@ -8,7 +8,7 @@ use std::{
     time::SystemTime,
 };
 
-use rumormill_harness::{Error, IN_PROGRESS_LOGS_DIR, Lock};
+use rumormill_harness::{Error, Lock};
 use rumormill_report::Export;
 
 use super::{
@@ -52,7 +52,8 @@ impl RunDirectory {
     /// existing files.
     ///
     /// # Errors
-    /// If the directory is in use or cannot be written, or if it has files that `existing` protects.
+    /// If the directory is in use or cannot be written, or if it has a symlink or files that `existing`
+    /// protects.
     pub fn claim(requested: Option<&Path>, existing: OverwritePolicy, scenario: &str) -> Result<Self, Error> {
         let directory = match requested {
             Some(path) => Self::open(path, existing, !path.exists())?,
@@ -86,14 +87,18 @@ impl RunDirectory {
         };
 
         let directory = Self { path: path.to_owned(), created, _lock: Some(lock) };
-        // Backends write their logs directly, bypassing the symlink checks in `Self::write`.
-        confined::reject_links_below(&path.join(IN_PROGRESS_LOGS_DIR)).map_err(rejected)?;
         if existing == OverwritePolicy::Reject && !directory.is_empty().map_err(rejected)? {
             return Err(Error::input(format!("output directory `{shown}` is not empty")).hint(
                 "choose another `--out`, or pass `--overwrite` to replace its result; `run` and \
                  `compare` can also `--resume` it",
             ));
         }
+
+        // Everything that writes, moves or removes files in the directory relies on this check.
+        confined::reject_links_below(path).map_err(|error| {
+            Error::input(format!("cannot use `--out {shown}`: {error}"))
+                .hint("remove any links and unreadable directories from it, or choose another `--out`")
+        })?;
         Ok(directory)
     }
 
@@ -159,7 +164,6 @@ impl RunDirectory {
         // A run could not have written to an unreadable directory, so ignore it.
         let entries = fs::read_dir(&self.path).into_iter().flatten().flatten();
         let mut numbers: Vec<u32> = entries
-            .filter(|entry| !entry.path().is_symlink())
             .filter_map(|entry| entry.file_name().to_str()?.strip_prefix(UNFINISHED)?.parse().ok())
             .collect();
         numbers.sort_unstable();
@@ -256,7 +260,7 @@ fn creation_error(path: &Path, error: &io::Error) -> Error {
 /// `result.json` moves last, so that it implies the other files of its run.
 fn move_all(from: &Path, to: &Path) -> io::Result<()> {
     match fs::rename(from, to) {
-        Err(_) if [from, to].iter().all(|path| path.is_dir() && !path.is_symlink()) => merge(from, to),
+        Err(_) if from.is_dir() && to.is_dir() => merge(from, to),
         moved => moved,
     }
 }

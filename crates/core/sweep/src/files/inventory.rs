@@ -46,12 +46,8 @@ pub fn files(directory: &RunDirectory) -> BTreeSet<PathBuf> {
 
 /// The directories of the runs below [`UNUSED_RUNS_DIR`].
 pub(crate) fn unused_runs(out_dir: &Path) -> Vec<PathBuf> {
-    let entries = super::confined::safe_join(out_dir, UNUSED_RUNS_DIR)
-        .and_then(fs::read_dir)
-        .into_iter()
-        .flatten()
-        .flatten();
-    let directories = entries.map(|entry| entry.path()).filter(|path| !path.is_symlink());
+    let entries = fs::read_dir(out_dir.join(UNUSED_RUNS_DIR)).into_iter().flatten().flatten();
+    let directories = entries.map(|entry| entry.path());
     directories.filter(|path| result::read(&path.join(RESULT)).is_ok()).collect()
 }
 
@@ -75,12 +71,8 @@ pub(crate) fn own_files(directory: &Path, names: &[String]) -> BTreeSet<PathBuf>
         .collect()
 }
 
-/// Whether `path` is a regular file that looks like our output. Results never contain symlinks.
+/// Whether `path` is a file that looks like our output.
 fn is_own(path: &Path) -> bool {
-    if !path.symlink_metadata().is_ok_and(|found| found.is_file()) {
-        return false;
-    }
-
     let mut beginning = Vec::new();
     let read = File::open(path).and_then(|file| file.take(BEGINNING_BYTES).read_to_end(&mut beginning));
     let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
@@ -95,12 +87,11 @@ fn is_own(path: &Path) -> bool {
 pub fn reject_foreign_files(out_dir: &RunDirectory, written: &[PathBuf]) -> Result<(), Error> {
     let earlier = std::cell::LazyCell::new(|| files(out_dir));
 
-    // A symlink in place of a subdirectory would redirect the writes.
     let folders = written.iter().filter_map(|path| path.parent()).filter(|folder| *folder != out_dir.path());
-    let obstacles = folders.filter(|folder| folder.is_symlink() || !folder.is_dir());
+    let obstacles = folders.filter(|folder| !folder.is_dir());
 
     for path in obstacles.chain(written.iter().map(PathBuf::as_path)) {
-        if path.symlink_metadata().is_ok() && !earlier.contains(path) {
+        if path.exists() && !earlier.contains(path) {
             return Err(Error::input(format!(
                 "refusing to overwrite `{}`, which is not part of a saved result",
                 path.display()

@@ -25,11 +25,6 @@ pub(crate) fn log_names(directory: &Path) -> Vec<String> {
 
 /// Removes the logs left behind by a failed run.
 pub(crate) fn discard_new(directory: &Path) -> Result<(), Error> {
-    // Backends write their logs directly, so they would follow a planted link.
-    super::confined::reject_link(directory)
-        .and_then(|()| super::confined::reject_links_below(&directory.join(IN_PROGRESS_LOGS_DIR)))
-        .map_err(Error::input)?;
-
     let logs = logs_below(directory, IN_PROGRESS_LOGS_DIR).into_iter().map(|path| directory.join(path));
     inventory::remove(&logs.collect(), directory)
 }
@@ -47,11 +42,8 @@ fn logs_below(directory: &Path, folder: &str) -> Vec<String> {
     logs
 }
 
-/// The names in a directory. Empty if it cannot be read, or is a link.
+/// The names in a directory. Empty if it cannot be read.
 fn names(directory: &Path) -> Vec<String> {
-    if directory.is_symlink() {
-        return Vec::new();
-    }
     let entries = fs::read_dir(directory).into_iter().flatten().flatten();
     entries.filter_map(|entry| entry.file_name().into_string().ok()).collect()
 }

@@ -1,6 +1,8 @@
 //! `check --program`: tests a recipe, the file that describes how to run an external program as a node and
 //! parse its log.
 
+use std::{fs::Permissions, os::unix::fs::PermissionsExt};
+
 use rumormill_harness::{ClusterError, Error};
 use rumormill_programs::{CheckReport, PatternCheck, Recipe};
 use rumormill_protocol::split_hints;
@@ -17,6 +19,7 @@ pub(crate) fn check(given: &str, json: bool) -> Result<(), Error> {
     let warnings = recipe.warnings();
     let logs = tempfile::Builder::new()
         .prefix(&format!("rumormill-check-{name}-"))
+        .permissions(Permissions::from_mode(0o700))
         .tempdir()
         .map_err(|error| failed("failed to create a log directory", &error))?;
     interruption::watch(true)?;
