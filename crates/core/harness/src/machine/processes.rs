@@ -72,11 +72,20 @@ impl ProcessMeter {
     }
 }
 
-/// Lists the processes whose process group matches.
+/// Lists the processes whose process group matches, and all their descendants, because a wrapper such as
+/// `timeout` starts a group of its own.
 pub fn processes_in(is_wanted_group: impl Fn(i32) -> bool) -> Vec<i32> {
     let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
     let pids = entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok());
-    pids.filter(|&pid| stat(pid).is_some_and(|stat| is_wanted_group(stat.pgrp))).collect()
+    let (mut pending, mut others): (Vec<_>, Vec<_>) =
+        pids.filter_map(stat).partition(|process| is_wanted_group(process.pgrp));
+
+    let mut found = Vec::new();
+    while let Some(parent) = pending.pop() {
+        pending.extend(others.extract_if(.., |other| other.ppid == parent.pid));
+        found.push(parent.pid);
+    }
+    found
 }
 
 fn stat(pid: i32) -> Option<Stat> {
