@@ -5,7 +5,8 @@
 #
 # The variables are the inputs of action.yml, in capital letters. RUMORMILL names the program that measures
 # recipes and libraries [rumormill]. DIR gets the results `old` and `new`, and the comparison `comment.md`.
-# The exit code is that of `diff`, or that of a run that left no result.
+# The exit code is 1 if the new version misses a threshold, and otherwise that of `diff`, or that of a run that
+# left no result. The old version may miss thresholds, so that the change that fixes it can pass.
 set -euo pipefail
 
 main() {
@@ -19,17 +20,19 @@ main() {
     *) fail "set the input kind to recipe or library" ;;
     esac
     mkdir -p -- "$out"
-    measure old "$OLD"
-    measure new "$NEW"
-    compare
+
+    local old_code=0 new_code=0
+    measure old "$OLD" || old_code=$?
+    measure new "$NEW" || new_code=$?
+    comment "$old_code" "$new_code" | tee "$out/comment.md"
 }
 
 # measure NAME VERSION
 measure() {
-    local name=$1 version=$2 scenario=${SCENARIO:-versions} code=0 run options
+    local name=$1 version=$2 scenario=${SCENARIO:-versions} run options
     case $KIND in
     recipe)
-        copy_recipe "$version" >"$out/program.toml"
+        copy_recipe "$version" >"$out/program.toml" || return 2
         run=("$rumormill" run "--program=$out/program.toml")
         ;;
     library) run=("$rumormill" run "--library=$version") ;;
@@ -42,9 +45,28 @@ measure() {
     # Splits at white space, and expands nothing.
     read -rd '' -a options <<<"${OPTIONS:-}" || true
     echo "== the $name version"
-    "${run[@]}" "${options[@]}" "--repetitions=${REPETITIONS:-5}" --quiet "--out=$out/$name" || code=$?
-    # An invalid result (exit code 3) is left for diff to report.
-    ((code == 0 || code == 3)) || exit "$code"
+    "${run[@]}" "${options[@]}" "--repetitions=${REPETITIONS:-5}" --quiet "--out=$out/$name"
+}
+
+# comment OLD_CODE NEW_CODE: prints the comment for these exit codes of `run`, and returns the script's own.
+comment() {
+    require_result new "$2" || return
+    require_result old "$1" || return
+    if (($2 == 1)); then
+        cat "$out/new/summary.md"
+        echo
+        compare || true
+        return 1
+    fi
+    compare
+}
+
+# require_result NAME CODE: a failed threshold (1) and an invalid run (3) still leave a result for diff.
+require_result() {
+    if (($2 != 0 && $2 != 1 && $2 != 3)); then
+        printf '### The %s version could not be measured: INVALID\n\nSee the log for the error.\n' "$1"
+        return "$2"
+    fi
 }
 
 # Prints a recipe that works in any directory. diff compares only results of the same recipe path, so both
@@ -62,7 +84,7 @@ compare() {
         [[ -z $threshold ]] || diff+=("--threshold=$threshold")
     done <<<"${THRESHOLD:-}"
     [[ -z ${ONLY:-} ]] || diff+=("--only=$ONLY")
-    "${diff[@]}" --markdown | tee "$out/comment.md"
+    "${diff[@]}" --markdown
 }
 
 fail() {

@@ -76,11 +76,20 @@ def library(home):
 
     given = {"kind": "library", "old": "python3 old.py"}
     passes("equal libraries", compare(home, **given, new="python3 same.py"))
-    fails("a library", compare(home, **given, new="python3 more.py"))
+    more = compare(home, **given, new="python3 more.py")
+    fails("a library", more)
     thresholds = "bandwidth <= +30%\ndetection <= +10%\n"
     passes(
         "a library within its thresholds", compare(home, **given, new="python3 more.py", threshold=thresholds)
     )
+
+    # Only more.py misses this threshold of `run`.
+    options = f"--threshold bandwidth<={1.1 * more.bandwidth('old'):.0f}B/s"
+    given = {"kind": "library", "old": "python3 more.py", "options": options, "repetitions": "3"}
+    passes("the fix for a missed threshold", compare(home, **given, new="python3 old.py"))
+    unfixed = compare(home, **given, new="python3 more.py")
+    assert (unfixed.code, unfixed.status()) == (1, "FAIL") and BANDWIDTH in unfixed.summary, unfixed
+    print("ok: fails if the new version misses a threshold, even without a regression")
 
 
 def recipe(home):
