@@ -67,7 +67,7 @@ class Point:
         entry = self.entry
         nodes = f"--library={entry.command}" if entry.command else f"--protocol={entry.protocol}"
         if self.scenario == scenarios.LOAD_TEST:
-            options = ["--on=sim", f"--threshold={scenarios.LOAD_THRESHOLD}", nodes]
+            options = ["--on=sim", *(f"--threshold={text}" for text in scenarios.LOAD_THRESHOLDS), nodes]
         else:
             options = ["--on=sim", f"--repetitions={scenarios.SEEDS}", nodes]
         if entry.fidelity:

@@ -7,7 +7,7 @@ use rumormill_report::{
     layout::{Block, Fact},
 };
 use rumormill_results::{Conditions, Run, Status, is_secret};
-use rumormill_scenario::{KeyDifference, Protocols, differences};
+use rumormill_scenario::{KeyDifference, Protocols, differences, explicit_differences};
 
 use crate::{ComparedPoint, Sides, sides::row_name};
 
@@ -49,7 +49,7 @@ pub(crate) fn pair(sides: &mut Sides<Vec<ComparedPoint>>, protocols: &Protocols)
     if let ([only], many) | (many, [only]) = (&mut sides.old[..], &mut sides.new[..]) {
         // When one side is a single point, pair it with the most similar point of the sweep.
         many.sort_by_cached_key(|point| {
-            differences(only.scenario_toml(), point.scenario_toml(), false, [""; 2], protocols).len()
+            Some(key_differences(only.runs.first()?, point.runs.first()?, protocols).len())
         });
     }
 
@@ -75,13 +75,18 @@ pub(crate) fn pair(sides: &mut Sides<Vec<ComparedPoint>>, protocols: &Protocols)
         }
     }
 
-    for lines in
-        [&mut differing.node_settings, &mut differing.experiment_settings, &mut differing.default_settings]
-    {
-        let mut seen = BTreeSet::new();
-        lines.retain(|line| seen.insert(line.clone()));
-    }
+    differing.deduplicate();
     differing
+}
+
+/// The keys in which the scenarios of two runs differ. A summary only has those that aren't left to a default.
+fn key_differences(old: &Run, new: &Run, protocols: &Protocols) -> Vec<KeyDifference> {
+    let labels = ["in OLD", "in NEW"];
+    if old.origin.is_complete() && new.origin.is_complete() {
+        differences(&old.origin.scenario_toml, &new.origin.scenario_toml, false, labels, protocols)
+    } else {
+        explicit_differences([&old.origin.public_settings(), &new.origin.public_settings()], labels)
+    }
 }
 
 /// Maps each side's names to the name shared by the pair.
@@ -125,15 +130,24 @@ fn rename(name: &mut String, pairs: &BTreeMap<String, String>) -> bool {
 }
 
 impl SettingDifferences {
+    /// One line for each difference.
+    pub(crate) fn facts(&self) -> impl Iterator<Item = Fact> {
+        let differing = self.experiment_settings.iter().chain(&self.node_settings);
+        let defaults = self.default_settings.iter().map(|line| Fact::new("default", line));
+        differing.map(|line| Fact::new("differs", line)).chain(defaults)
+    }
+
+    /// Removes the lines that several rows have in common.
+    pub(crate) fn deduplicate(&mut self) {
+        for lines in [&mut self.node_settings, &mut self.experiment_settings, &mut self.default_settings] {
+            let mut seen = BTreeSet::new();
+            lines.retain(|line| seen.insert(line.clone()));
+        }
+    }
+
     /// Records how the settings of two runs differ.
-    fn add(&mut self, old: &Run, new: &Run, protocols: &Protocols) {
-        let mut all = differences(
-            &old.origin.scenario_toml,
-            &new.origin.scenario_toml,
-            false,
-            ["in OLD", "in NEW"],
-            protocols,
-        );
+    pub(crate) fn add(&mut self, old: &Run, new: &Run, protocols: &Protocols) {
+        let mut all = key_differences(old, new, protocols);
         let has_other_protocol = all.iter().any(|difference| difference.path == "protocol");
 
         // Each sync strategy chooses a warm-up that suits its settings.

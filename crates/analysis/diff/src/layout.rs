@@ -52,11 +52,7 @@ impl Comparison {
             ..Layout::without_blocks(summary)
         };
 
-        let differing = self.settings.experiment_settings.iter().chain(&self.settings.node_settings);
-        layout.conditions.extend(differing.map(|line| Fact::new("differs", line)));
-        layout
-            .conditions
-            .extend(self.settings.default_settings.iter().map(|line| Fact::new("default", line)));
+        layout.conditions.extend(self.settings.facts());
         layout.conditions.push(Fact::new("rule", rule(&self.diff)));
 
         let table = self.table(summary, is_shown);
@@ -223,5 +219,13 @@ fn rule(diff: &Diff) -> String {
     if diff.rows.iter().any(|row| row.is_judged && metric::NODE_COSTS.contains(&row.metric)) {
         costs = format!(" ({}% for CPU and memory)", (diff.cost_tolerance() * 100.0) as f32);
     }
-    format!("a regression is more than {percent}% worse{costs}, with p ≤ {} (t-test)", diff.significance)
+
+    let significance = diff.significance;
+    let mut rule =
+        format!("a regression is more than {percent}% worse{costs}, with p ≤ {significance} (t-test)");
+    if diff.regressions().any(|row| row.p_value > Some(significance)) {
+        let percent = (diff.shift_tolerance() * 100.0) as f32;
+        rule += &format!(", or more than {percent}% with every new run worse than every old one");
+    }
+    rule
 }

@@ -1,22 +1,21 @@
 //! Compares the sustained rates of two load tests.
 
-use std::collections::BTreeSet;
-
 use rumormill_protocol::{Unit, units};
 use rumormill_report::{
     Layout, Table,
     layout::{Block, Fact, describe_clusters, title, with_warning_markers},
 };
 use rumormill_results::{
-    Check, LoadResult, Metric, Status, Summary, Threshold, ThresholdResult, Value, Warning,
+    Check, LimitCause, LoadResult, Metric, Run, Status, Summary, Threshold, ThresholdResult, Value, Warning,
     format::{NO_VALUE, distinct, time, write_rate},
-    metric,
+    metric::{self, RegressionRule},
 };
+use rumormill_scenario::Protocols;
 use serde::Serialize;
 
 use crate::{
-    Conclusion, Failures, Finding, InvalidResults, Sides, comparable::NamePairs, failures::Outcomes,
-    regression::DATA_LOSSES, thresholds::change,
+    Conclusion, Failures, Finding, InvalidResults, SettingDifferences, Sides, comparable::NamePairs,
+    failures::Outcomes, regression::must_be_reported_again, thresholds::change,
 };
 
 /// By how much the default limit on latency may rise. A slower protocol must not earn a higher rate that way.
@@ -28,11 +27,6 @@ const SIMULATED_TOLERANCE: f64 = 0.15;
 /// The default tolerance in real time. Repeated tests vary by this much even on a quiet machine.
 const REAL_TOLERANCE: f64 = 0.25;
 
-/// Setting prefixes that may differ between comparable tests. Link rates and CPU cost are included because
-/// they are part of a node's capacity.
-const NODE_CAPACITY_KEYS: [&str; 4] =
-    ["node.", "network.rate=", "network.downlink_rate=", "cluster.cpu_per_packet="];
-
 /// A comparison of two load tests.
 #[derive(Clone, Debug)]
 pub struct LoadComparison {
@@ -40,6 +34,8 @@ pub struct LoadComparison {
     pub conclusion: Conclusion,
     /// The rates of both tests.
     pub diff: LoadDiff,
+    /// The differences between the scenarios.
+    pub settings: SettingDifferences,
     /// What failed.
     pub failures: Failures,
     /// The table, thresholds, warnings and status.
@@ -51,12 +47,6 @@ pub struct LoadComparison {
 pub struct LoadDiff {
     /// The rows that both tests have.
     pub variants: Vec<RateChange>,
-    /// Settings that only the old test has.
-    pub old_settings: Vec<String>,
-    /// Settings that only the new test has.
-    pub new_settings: Vec<String>,
-    /// The differences in the cluster, the network and the workload, which make the tests incomparable.
-    pub reasons: Vec<String>,
 }
 
 /// The sustained rate of one row in two tests.
@@ -80,22 +70,24 @@ impl LoadComparison {
     /// tolerance for the rows it selects.
     ///
     /// # Errors
-    /// If a test ended early, or a disturbance may have hidden a regression.
+    /// If a test is invalid, or a disturbance may have hidden a regression.
     pub fn new(
         old: &Summary,
         new: &Summary,
         min_effect: Option<f64>,
         thresholds: &[Threshold],
+        protocols: &Protocols,
     ) -> Result<Self, InvalidResults> {
         if let Some((side, _)) =
             [("old", old), ("new", new)].iter().find(|(_, test)| test.status == Status::Invalid)
         {
-            return Err(InvalidResults(vec![format!("The {side} load test ended early.")]));
+            return Err(InvalidResults(vec![format!("The {side} load test is invalid or ended early.")]));
         }
 
         let tests = Sides { old, new };
         let pairs = pairs(tests);
-        let reasons = incomparable(tests, &pairs);
+        let settings = setting_differences(tests, &pairs, protocols);
+        let is_comparable = settings.experiment_settings.is_empty();
         let is_simulated = new.conditions().iter().all(|cluster| cluster.backend.has_virtual_time());
         let min_effect =
             min_effect.unwrap_or(if is_simulated { SIMULATED_TOLERANCE } else { REAL_TOLERANCE });
@@ -111,21 +103,16 @@ impl LoadComparison {
             name: name.clone(),
             old: pair.old.sustained,
             new: pair.new.sustained,
-            finding: if reasons.is_empty() { finding(*pair, min_effect) } else { Finding::NotEvaluated },
+            finding: if is_comparable { finding(*pair, min_effect) } else { Finding::NotEvaluated },
         });
-        let diff = LoadDiff {
-            variants: changes.collect(),
-            old_settings: only_in(old, new),
-            new_settings: only_in(new, old),
-            reasons,
-        };
+        let diff = LoadDiff { variants: changes.collect() };
 
-        let mut layout = layout(tests, &pairs, &diff);
+        let mut layout = layout(tests, &pairs, &diff, &settings);
         let mut conclusion = Conclusion::NotComparable;
         let mut failures = Failures::default();
-        if diff.reasons.is_empty() {
+        if is_comparable {
             let mut outcomes = evaluate(thresholds, &pairs, &diff.variants);
-            outcomes.add_vanished_rows(&vanished_rows(old, &pairs));
+            outcomes.add_vanished_rows(&settings.vanished_rows);
             conclusion = Conclusion::from_thresholds(&outcomes.results);
             layout.thresholds = outcomes.results;
             failures = outcomes.failures;
@@ -135,7 +122,7 @@ impl LoadComparison {
         let worse = Vec::from_iter(is_worse.then(|| metric::SUSTAINED.name()));
         layout.status = conclusion.status(!thresholds.is_empty());
         layout.blocks.push(Block::Facts(vec![conclusion.fact(&failures, &worse)]));
-        Ok(Self { conclusion, diff, failures, layout })
+        Ok(Self { conclusion, diff, settings, failures, layout })
     }
 }
 
@@ -152,51 +139,59 @@ fn pairs(tests: Sides<&Summary>) -> Vec<Pair<'_>> {
     pairs
 }
 
-/// The rows of the old test that have no counterpart.
-fn vanished_rows(old: &Summary, pairs: &[Pair<'_>]) -> Vec<String> {
-    let labels = old.load.iter().map(LoadResult::name);
-    labels.filter(|label| pairs.iter().all(|(_, pair)| pair.old.name() != *label)).collect()
-}
+/// Applies the rules for ordinary runs to each pair, and adds the differences that only load tests can have.
+fn setting_differences(
+    tests: Sides<&Summary>,
+    pairs: &[Pair<'_>],
+    protocols: &Protocols,
+) -> SettingDifferences {
+    let mut settings = SettingDifferences::default();
+    let old_rows = tests.old.load.iter().map(LoadResult::name);
+    settings.vanished_rows =
+        old_rows.filter(|row| pairs.iter().all(|(_, pair)| pair.old.name() != *row)).collect();
 
-/// The differences that make a comparison meaningless.
-fn incomparable(tests: Sides<&Summary>, pairs: &[Pair<'_>]) -> Vec<String> {
-    let mut reasons = Vec::new();
-    for (_, pair) in pairs {
+    let points = tests.map(|summary| distinct(summary.load.iter().map(|test| test.point.to_string())));
+    NamePairs::new(&points, "sweep point", &mut settings.experiment_settings);
+
+    for (name, pair) in pairs {
+        match as_run(tests.old, pair.old).zip(as_run(tests.new, pair.new)) {
+            Some((old, new)) => settings.add(&old, &new, protocols),
+            None => settings
+                .experiment_settings
+                .push(format!("the settings of {name} are unknown, so measure it again")),
+        }
+
         let thresholds = pair.map(|test| match test.step_thresholds.is_empty() {
             true => "the default".to_owned(),
             false => Vec::from_iter(test.step_thresholds.clone()).join(" and "),
         });
-        reasons.extend(thresholds.difference("the step threshold"));
+        settings.experiment_settings.extend(thresholds.difference("the step threshold"));
 
-        let rows = [tests.old.reported_step(pair.old), tests.new.reported_step(pair.new)];
-        let [Some(old), Some(new)] = rows.map(|row| row?.cluster()) else { continue };
-        reasons.extend(Sides { old: old.nodes, new: new.nodes }.difference("cluster.nodes"));
-        reasons.extend(Sides { old: old.backend, new: new.backend }.difference("the backend"));
-
-        // Fidelities may differ between variants, because not all protocols use QUIC.
-        if let (Some(old), Some(new)) = (&old.fidelity, &new.fidelity)
-            && pair.old.variant == pair.new.variant
+        if let Some(cap) = cap(pair.new)
+            && pair.new.sustained < pair.old.sustained
         {
-            reasons.extend(Sides { old, new }.difference("fidelity"));
+            settings.experiment_settings.push(format!("{cap} stopped {name} in NEW below its rate in OLD"));
         }
     }
+    settings.deduplicate();
+    settings
+}
 
-    for (side, test, other) in [("OLD", tests.old, tests.new), ("NEW", tests.new, tests.old)] {
-        let settings = only_in(test, other).into_iter().filter(|setting| !is_node_setting(setting));
-        let points = &cluster_points(test) - &cluster_points(other);
-        reasons.extend(settings.chain(points).map(|setting| format!("only {side} has {setting}")));
+/// The reported step with the settings of the whole test, because the search chose its rate and duration.
+fn as_run(summary: &Summary, test: &LoadResult) -> Option<Run> {
+    let mut run = summary.reported_step(test)?.restore_run(summary.runs.get(test.row?)?)?;
+    run.origin.changed_settings.clone_from(&test.changed_settings);
+    run.conditions.measured_seconds = 0.0;
+    Some(run)
+}
+
+/// What ended a search before any step had failed.
+const fn cap(test: &LoadResult) -> Option<&'static str> {
+    match test.cause {
+        None => Some("--max-rate"),
+        Some(LimitCause::Memory { .. }) => Some("a lack of memory"),
+        Some(_) => None,
     }
-    distinct(reasons)
-}
-
-fn is_node_setting(setting: &str) -> bool {
-    NODE_CAPACITY_KEYS.iter().any(|key| setting.starts_with(key))
-}
-
-/// The test's sweep points, ignoring `node.*` parameters.
-fn cluster_points(test: &Summary) -> BTreeSet<String> {
-    let points = test.load.iter().map(|row| row.point.without_node_settings());
-    points.map(|point| point.to_string()).filter(|point| !point.is_empty()).collect()
 }
 
 fn finding(Sides { old, new }: Sides<&LoadResult>, min_effect: f64) -> Finding {
@@ -210,8 +205,8 @@ fn finding(Sides { old, new }: Sides<&LoadResult>, min_effect: f64) -> Finding {
         return Finding::Small;
     };
 
-    // A test that stopped at `--max-rate` or was disturbed says nothing about higher rates.
-    if lower.cause.is_none() || lower.was_disturbed() { Finding::NotEvaluated } else { finding }
+    // A test that was capped or disturbed says nothing about higher rates.
+    if cap(lower).is_some() || lower.was_disturbed() { Finding::NotEvaluated } else { finding }
 }
 
 /// Whether the breaking point of `one` is clearly below that of `other`. The geometric midpoints of the two
@@ -250,7 +245,8 @@ fn evaluate(thresholds: &[Threshold], pairs: &[Pair<'_>], changes: &[RateChange]
         outcomes.add_threshold(&metric.name(), ThresholdResult::new(threshold, checks.collect()));
     }
 
-    for metric in [metric::SUSTAINED, metric::CONVERGENCE_LIMIT].into_iter().chain(DATA_LOSSES) {
+    let safety = Metric::all().filter(|metric| metric.regression_rule() == Some(RegressionRule::Safety));
+    for metric in [metric::SUSTAINED, metric::CONVERGENCE_LIMIT].into_iter().chain(safety) {
         let (mut worse, mut vanished) = (Vec::new(), Vec::new());
         for (pair, rate) in pairs.iter().zip(changes) {
             if thresholds.iter().any(|one| one.tolerates(metric) && selects(one, pair)) {
@@ -268,7 +264,7 @@ fn evaluate(thresholds: &[Threshold], pairs: &[Pair<'_>], changes: &[RateChange]
             };
             if regressed_value.is_some() {
                 worse.push(failure(regressed_value));
-            } else if old.number(metric).is_some() && new.number(metric).is_none() {
+            } else if must_be_reported_again(metric, old.number(metric)) && new.number(metric).is_none() {
                 vanished.push(failure(None));
             }
         }
@@ -291,15 +287,15 @@ fn tolerated_losses(Sides { old, new }: Sides<&LoadResult>, metric: Metric) -> f
     2.0 * expected + 3.0 * expected.sqrt()
 }
 
-fn layout(tests: Sides<&Summary>, pairs: &[Pair<'_>], diff: &LoadDiff) -> Layout {
+fn layout(
+    tests: Sides<&Summary>,
+    pairs: &[Pair<'_>],
+    diff: &LoadDiff,
+    settings: &SettingDifferences,
+) -> Layout {
     let clusters: Vec<_> = tests.iter().flat_map(|test| test.conditions()).collect();
     let mut conditions = describe_clusters(&clusters);
-    conditions.extend(diff.reasons.iter().map(|reason| Fact::new("differs", reason)));
-    for (side, settings) in [("OLD", &diff.old_settings), ("NEW", &diff.new_settings)] {
-        let node_settings = settings.iter().filter(|setting| is_node_setting(setting));
-        conditions
-            .extend(node_settings.map(|setting| Fact::new("differs", format!("only {side} has {setting}"))));
-    }
+    conditions.extend(settings.facts());
 
     let limits = pairs.iter().filter_map(|(_, pair)| {
         Sides { old: pair.old.convergence_limit?, new: pair.new.convergence_limit? }
@@ -354,12 +350,4 @@ fn warnings(tests: Sides<&Summary>) -> Vec<Warning> {
         }
     }
     merged
-}
-
-/// The settings of `test` that `other` doesn't share.
-fn only_in(test: &Summary, other: &Summary) -> Vec<String> {
-    let settings = |summary: &Summary| -> BTreeSet<_> {
-        summary.load.iter().flat_map(|test| test.changed_settings.clone()).collect()
-    };
-    Vec::from_iter(&settings(test) - &settings(other))
 }

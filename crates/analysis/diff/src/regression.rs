@@ -2,11 +2,14 @@
 //!
 //! A metric regresses if its mean is worse by more than the tolerance and a t-test, paired by seed where the
 //! seeds match, gives p ≤ 0.05 after the Benjamini-Hochberg correction. A count of failures also regresses if
-//! it is zero in every old run and positive in every new one. For lost data, a single new run is enough.
+//! it is zero in every old run and positive in every new one. The metric table gives some
+//! metrics a stricter [`RegressionRule`].
 
 use rumormill_results::{
-    Better, Metric, MetricGroup, Run, Statistic, Threshold, Value, format::distinct, main_message_types,
-    metric,
+    Better, Metric, MetricGroup, Run, Threshold, Value,
+    format::distinct,
+    main_message_types,
+    metric::{self, RegressionRule},
 };
 
 use crate::{
@@ -15,32 +18,15 @@ use crate::{
     statistics::benjamini_hochberg,
 };
 
-/// The cluster metrics evaluated by default. Latencies are judged by their means, because the medians jump in
-/// whole hops, and convergence also by its p99, because a slow tail barely moves the mean.
-const EVALUATED: [Metric; 13] = [
-    metric::BANDWIDTH,
-    metric::CONVERGENCE.at(Statistic::Mean),
-    metric::CONVERGENCE.at(Statistic::P99),
-    metric::DETECTION.at(Statistic::Mean),
-    metric::RECOVERY,
-    metric::CATCH_UP,
-    metric::CATCH_UP_BYTES,
-    metric::UNDELIVERED,
-    metric::REJECTED_WRITES,
-    metric::UNDETECTED,
-    metric::FALSE_POSITIVES,
-    metric::DIVERGED,
-    metric::LOST_KEYS,
-];
-
-/// The counts that stay zero in a healthy cluster whatever the seed, so they need no statistical test.
-pub(crate) const DATA_LOSSES: [Metric; 3] = [metric::UNDELIVERED, metric::DIVERGED, metric::LOST_KEYS];
-
 /// The default tolerance, relative to the old value.
 const TOLERANCE: f64 = 0.05;
 
 /// The least tolerance for CPU time and memory, which vary even between identical runs.
 const COST_TOLERANCE: f64 = 0.5;
+
+/// The least change that counts without a t-test, which has little power with three runs. Three healthy runs
+/// are all worse than three others one time in 20, but rarely by this much.
+const SHIFT_TOLERANCE: f64 = 0.25;
 
 /// The significance level, applied after correcting for multiple tests.
 const SIGNIFICANCE: f64 = 0.05;
@@ -83,7 +69,13 @@ fn evaluated_metrics(criteria: &Criteria, runs: &Sides<Vec<&Run>>) -> Vec<Metric
 
     // Costs can only be judged if the code under test has its own processes on both sides.
     let has_costs = runs.iter().flatten().all(|run| run.metrics.has(metric::MEMORY_PER_NODE));
-    if has_costs { [&EVALUATED[..], &metric::NODE_COSTS].concat() } else { EVALUATED.into() }
+    let has_joined = runs.iter().flatten().all(|run| run.conditions.boots_by_joining());
+    let is_judged = |metric: &Metric| match metric.regression_rule() {
+        None => false,
+        Some(RegressionRule::Cost) => has_costs,
+        Some(_) => metric.group != MetricGroup::Boot || has_joined,
+    };
+    Metric::all().filter(is_judged).collect()
 }
 
 /// The evaluated metrics, followed by those with thresholds and by others that help to explain a change.
@@ -101,6 +93,10 @@ impl Diff {
         self.min_effect.max(COST_TOLERANCE)
     }
 
+    pub(crate) const fn shift_tolerance(&self) -> f64 {
+        self.min_effect.max(SHIFT_TOLERANCE)
+    }
+
     fn add_point(&mut self, points: Sides<&ComparedPoint>, criteria: &Criteria) {
         for name in points.old.variant_names() {
             let all_runs = points.map(|point| point.runs_of(name));
@@ -115,7 +111,7 @@ impl Diff {
 
             for metric in listed_metrics(evaluated, criteria, &[&runs.old[..], &runs.new].concat()) {
                 if evaluated.contains(&metric)
-                    && let Some(means) = new_data_loss(metric, &all_runs)
+                    && let Some(means) = new_violation(metric, &all_runs)
                 {
                     let row = ComparedMetric::new(&points.old.name, name, metric, means);
                     self.rows.push(ComparedMetric { finding: Finding::Worse, is_judged: true, ..row });
@@ -134,8 +130,11 @@ impl Diff {
 
     /// Adds a row with a provisional finding. Significance is decided later, once all p-values are known.
     fn add_row(&mut self, mut row: ComparedMetric, samples: &MetricTest, evaluated: &[Metric]) {
-        let is_tolerated_cost = metric::NODE_COSTS.contains(&row.metric)
-            && row.change.is_some_and(|change| change.abs() <= self.cost_tolerance());
+        let rule = row.metric.regression_rule();
+        let change = row.change.map_or(f64::INFINITY, f64::abs);
+        let is_tolerated_cost = rule == Some(RegressionRule::Cost) && change <= self.cost_tolerance();
+        let has_shifted =
+            rule == Some(RegressionRule::Shift) && samples.are_disjoint && change > self.shift_tolerance();
 
         row.is_judged = evaluated.contains(&row.metric);
         row.finding = match samples.p_value {
@@ -147,17 +146,22 @@ impl Diff {
             Some(_) if samples.fails_on_one_side_only => row.direction(),
             Some(p_value) => {
                 row.p_value = Some(p_value);
-                let is_tolerated = row.change.is_some_and(|change| change.abs() <= self.min_effect);
-                if is_tolerated { Finding::Small } else { Finding::NotSignificant }
+                if has_shifted {
+                    row.direction()
+                } else if change <= self.min_effect {
+                    Finding::Small
+                } else {
+                    Finding::NotSignificant
+                }
             }
         };
         self.rows.push(row);
     }
 }
 
-/// The means of a count of lost data, if some new run lost data and no old run is known to have.
-fn new_data_loss(metric: Metric, runs: &Sides<Vec<&Run>>) -> Option<Sides<Value>> {
-    if !DATA_LOSSES.contains(&metric) {
+/// The means of a safety metric, if some new run violated it and no old run is known to have.
+fn new_violation(metric: Metric, runs: &Sides<Vec<&Run>>) -> Option<Sides<Value>> {
+    if metric.regression_rule() != Some(RegressionRule::Safety) {
         return None;
     }
 
@@ -169,8 +173,18 @@ fn new_data_loss(metric: Metric, runs: &Sides<Vec<&Run>>) -> Option<Sides<Value>
     (means.old.number == 0.0 && means.new.number > 0.0).then_some(means)
 }
 
+/// Whether an old value means that the new side must have the metric too. A library only reports `lost-keys` if
+/// it lost some, so a fix makes that metric disappear.
+pub(crate) fn must_be_reported_again(metric: Metric, old: Option<f64>) -> bool {
+    old.is_some_and(|old| metric != metric::LOST_KEYS || old == 0.0)
+}
+
 /// Whether the old runs have a metric that the new ones lack.
 fn has_vanished(metric: Metric, runs: &Sides<Vec<&Run>>) -> bool {
+    if !runs.old.iter().any(|run| must_be_reported_again(metric, run.metrics.number(metric))) {
+        return false;
+    }
+
     let is_measured = |run: &&Run| run.metrics.has(metric);
     let in_all = runs.as_ref().map(|side| side.iter().all(is_measured));
     let in_any = runs.as_ref().map(|side| side.iter().any(is_measured));
@@ -188,7 +202,7 @@ fn has_vanished(metric: Metric, runs: &Sides<Vec<&Run>>) -> bool {
                     .iter()
                     .any(|run| run.details.is_catch_up_unreported || run.metrics.count(metric::WRITES) == 0)
         }
-        _ => in_any.old && !in_any.new,
+        _ => !in_any.new,
     }
 }
 

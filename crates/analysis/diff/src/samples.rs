@@ -19,6 +19,8 @@ pub(crate) struct MetricTest {
     pub(crate) p_value: Option<f64>,
     /// Whether the metric counts failures, which happen in every run of one side and in none of the other.
     pub(crate) fails_on_one_side_only: bool,
+    /// Whether every value of one side is above every value of the other.
+    pub(crate) are_disjoint: bool,
     /// Whether only the side with the smaller mean consists of lower bounds, so that it may really be the
     /// larger one.
     pub(crate) is_order_unknown: bool,
@@ -53,6 +55,7 @@ impl MetricTest {
                 means,
                 p_value: None,
                 fails_on_one_side_only: false,
+                are_disjoint: false,
                 is_order_unknown: false,
             });
         }
@@ -68,12 +71,19 @@ impl MetricTest {
         let fails_on_one_side_only = metric.is_error_count()
             && numbers.iter().any(|side| side.iter().all(|failures| *failures == 0.0))
             && numbers.iter().any(|side| side.iter().all(|failures| *failures > 0.0));
+        let are_disjoint =
+            are_all_below(&numbers.old, &numbers.new) || are_all_below(&numbers.new, &numbers.old);
 
         let bounded = runs.as_ref().map(|side| side.iter().all(|run| is_lower_bound(metric, run)));
         let is_smaller_bounded = if means.old.number < means.new.number { bounded.old } else { bounded.new };
         let is_order_unknown = is_smaller_bounded && bounded.old != bounded.new;
-        Some(Self { means, p_value: Some(p_value), fails_on_one_side_only, is_order_unknown })
+        Some(Self { means, p_value: Some(p_value), fails_on_one_side_only, are_disjoint, is_order_unknown })
     }
+}
+
+fn are_all_below(lower: &[f64], higher: &[f64]) -> bool {
+    let highest = lower.iter().copied().fold(f64::NEG_INFINITY, f64::max);
+    higher.iter().all(|number| *number > highest)
 }
 
 fn mean(metric: Metric, numbers: &[f64], runs: &[&Run]) -> Value {

@@ -48,11 +48,6 @@ impl ComparedPoint {
         runs.sort_by_key(|run| run.seed);
         runs
     }
-
-    /// The scenario of the first run.
-    pub(crate) fn scenario_toml(&self) -> &str {
-        self.runs.first().map_or("", |run| &run.origin.scenario_toml)
-    }
 }
 
 /// Extends a point with every combination of the parameters that it lacks.

@@ -102,7 +102,11 @@ impl FailedStep {
     /// Whether only undelivered writes failed this step, and they were so rare that a step with `writes`
     /// might have none by chance (the rule of three).
     pub(crate) fn has_losses_too_rare_for(&self, writes: f64) -> bool {
-        let is_due_to_loss = |failure: &StepFailure| matches!(failure, StepFailure::Threshold { value: Some(value), .. } if value.is_lower_bound);
+        let is_due_to_loss = |failure: &StepFailure| match failure {
+            StepFailure::Threshold { value: Some(value), .. } => value.is_lower_bound,
+            StepFailure::MissingSamples { .. } => true,
+            _ => false,
+        };
         let metrics = &self.result.metrics;
         let lost_fraction = metrics.or_zero(metric::UNDELIVERED) / metrics.or_zero(metric::WRITES);
 

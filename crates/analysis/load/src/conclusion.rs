@@ -3,9 +3,9 @@
 use std::ops::Add;
 
 use rumormill_results::{
-    Bottleneck, Check, Diagnostic, LimitCause, LoadResult, LoadStep, Metric, MetricGroup, Status,
-    StepPurpose, Summary, Threshold, ThresholdResult, Value, Verdict, VerdictStatus, format::distinct,
-    is_sync_behind, merge_warnings, metric,
+    Bottleneck, Check, LimitCause, LoadResult, LoadStep, Metric, MetricGroup, Problem, Status, StepPurpose,
+    Summary, Threshold, ThresholdResult, Value, Verdict, VerdictStatus, format::distinct, is_sync_behind,
+    merge_warnings, metric,
 };
 
 use crate::variant_test::VariantTest;
@@ -70,23 +70,28 @@ fn outcome(
 
     let mut is_intact = true;
     for &index in reported.iter().rev() {
-        let (row, run) = (&summary.rows[index], &summary.runs[index]);
-        is_intact &= run.verdict != Some(VerdictStatus::Invalid)
-            && !row.metrics.has_lost_data()
-            && !row.warnings.iter().any(|code| is_sync_behind(code));
+        let row = &summary.rows[index];
+        is_intact &= !row.metrics.has_lost_data() && !row.warnings.iter().any(|code| is_sync_behind(code));
 
-        // A load test saturates the machine on purpose, so a step doesn't invalidate it.
-        let warnings =
-            run.warnings.iter().map(|warning| Diagnostic { invalidates: false, ..warning.clone() });
-        verdict.merge(Verdict { warnings: warnings.collect(), ..Verdict::default() });
+        // An invalid step is reported only if no rate passed, in which case the test has no valid result.
+        let run = &summary.runs[index];
+        let status = run.verdict.unwrap_or(VerdictStatus::Invalid);
+        verdict.merge(Verdict { status, warnings: run.warnings.clone(), ..Verdict::default() });
     }
+
+    // Divergence is a bug at any rate.
+    let runs = summary.runs.iter().zip(steps).filter(|(_, step)| step.test == summary.load.len());
+    let mut warnings = runs.flat_map(|(run, _)| &run.warnings);
+    let diverged = warnings.find(|warning| warning.code == Problem::Diverged { nodes: 0 }.code());
+    verdict.merge(Verdict { warnings: Vec::from_iter(diverged.cloned()), ..Verdict::default() });
 
     // Overload excuses errors, but only in a step that failed.
     let has_passed = |step: &LoadStep| step.belongs_to_search(summary.load.len()) && step.has_passed();
     let counted = summary.rows.iter().zip(steps).filter(|(_, step)| has_passed(step) || is_reported(step));
     let total = |metric| counted.clone().filter_map(|(row, _)| row.metrics.number(metric)).reduce(f64::add);
-    let errors =
-        LoadResult::ERRORS.into_iter().filter_map(|metric| Some((metric.name(), total(metric)? as u64)));
+    let errors = Metric::all()
+        .filter(|metric| LoadResult::is_error(*metric))
+        .filter_map(|metric| Some((metric.name(), total(metric)?.ceil() as u64)));
 
     let cause = test.cause();
     let has_limit =

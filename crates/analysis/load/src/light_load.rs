@@ -36,9 +36,7 @@ pub(crate) struct LightLoad {
 
 impl LightLoad {
     pub(crate) fn new(max_rate: f64, thresholds: &[Threshold]) -> Self {
-        let mut metrics = thresholds.iter().map(Threshold::metric);
-        let has_own_limit =
-            metrics.any(|metric| metric.group == MetricGroup::Convergence && metric.is_latency());
+        let has_own_limit = thresholds.iter().any(limits_convergence);
         Self {
             next: Some(NextStep { rate: FIRST_RATE.min(max_rate), length: StepLength::Short, repetition: 0 }),
             latency: None,
@@ -93,4 +91,10 @@ impl LightLoad {
         let text = format!("convergence-p99 <= {}s", self.limit_seconds?);
         Some(Threshold::parse(&text, false).expect("the limit is a finite number"))
     }
+}
+
+/// Whether a threshold replaces the default limit.
+pub(crate) fn limits_convergence(threshold: &Threshold) -> bool {
+    let metric = threshold.metric();
+    metric.group == MetricGroup::Convergence && metric.is_latency() && threshold.tolerates(metric)
 }

@@ -1,14 +1,14 @@
 //! Describes and validates a load test.
 
 use rumormill_harness::{Error, Registry, Variant};
-use rumormill_results::{MetricGroup, Threshold, format::write_rate, metric, redact_setting};
+use rumormill_results::{MetricGroup, Origin, Threshold, format::write_rate, metric};
 use rumormill_scenario::{WRITES_PER_SECOND_MAX, changed_settings};
 
-use crate::{plan::changes_cluster, search::RATE_MIN};
+use crate::{light_load::limits_convergence, plan::changes_cluster, search::RATE_MIN};
 
-/// Settings that don't affect the sustained rate, and so are omitted from the result.
-const UNLISTED_SETTINGS: [&str; 4] =
-    ["phases.crash_rounds=", "workload.writes_per_second=", "phases.warm_up=", "phases.cool_down="];
+/// Settings that the search replaces, and so are omitted from the result.
+const UNLISTED_SETTINGS: [&str; 3] =
+    ["phases.crash_rounds=", "workload.writes_per_second=", "phases.warm_up="];
 
 /// The load tests of a command.
 pub struct LoadTest<'a> {
@@ -19,6 +19,8 @@ pub struct LoadTest<'a> {
     pub thresholds: Vec<Threshold>,
     /// The highest rate to try, in writes per second. Defaults to the maximum that a scenario allows.
     pub max_rate: Option<f64>,
+    /// The memory that a step may use on this machine. The search stays below the rates that need more.
+    pub usable_memory_bytes: f64,
 }
 
 impl LoadTest<'_> {
@@ -26,7 +28,7 @@ impl LoadTest<'_> {
     ///
     /// # Errors
     /// If the rate range is invalid, the scenario has stages or hot keys, a threshold needs a fault that the
-    /// scenario doesn't have, or a variant doesn't support writes.
+    /// scenario doesn't have, faults need a threshold, or a variant doesn't support writes.
     pub fn check(&self) -> Result<(), Error> {
         self.variants.iter().try_for_each(|variant| self.check_variant(variant))
     }
@@ -68,15 +70,28 @@ impl LoadTest<'_> {
         } else if scenario.workload.hot_keys > 0 {
             Error::input("`workload.hot_keys` limits the write rate, so `load` cannot raise it")
                 .hint("remove the key, or use `rumormill run`")
+        } else if !scenario.is_stable() && !self.thresholds_of(variant).any(limits_convergence) {
+            Error::input("`load` needs a convergence threshold, because the scenario has faults or churn")
+                .hint("they delay writes at any rate, so allow for that, as in `--threshold 'convergence-p99 <= 10s'`")
         } else {
             return Ok(());
         })
     }
 
     pub(crate) fn changed_settings(variant: &Variant, registry: &Registry) -> Vec<String> {
-        let mut settings = changed_settings(&variant.scenario, registry.protocols());
+        let origin = Origin {
+            scenario_toml: variant.scenario.to_toml(),
+            changed_settings: changed_settings(&variant.scenario, registry.protocols()),
+            ..Origin::default()
+        };
+        let mut settings = origin.public_settings();
         settings.retain(|setting| !UNLISTED_SETTINGS.iter().any(|key| setting.starts_with(key)));
-        settings.iter().map(|setting| redact_setting(setting)).collect()
+        settings
+    }
+
+    /// The thresholds that apply to a variant.
+    pub(crate) fn thresholds_of(&self, variant: &Variant) -> impl Iterator<Item = &Threshold> {
+        self.thresholds.iter().filter(|one| variant.point.is_selected(variant.name, one.selector()))
     }
 
     pub(crate) fn last_rate(&self) -> f64 {

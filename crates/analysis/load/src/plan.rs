@@ -111,16 +111,16 @@ impl StepPlan {
 
         // Don't extend a real-time step that the user has deliberately shortened.
         let is_shortened = !self.is_simulated && requested_duration < REAL_TIME_LONG_STEP;
-        // Joins and leaves are planned only for the requested duration.
-        let has_churn = !self.scenario.plan.joins.is_empty() || !self.scenario.plan.leaves.is_empty();
-        let long_duration = if is_shortened || has_churn {
+        // A longer step would dilute the faults, and joins and leaves are planned only for the requested duration.
+        let is_stable = self.scenario.is_stable();
+        let long_duration = if is_shortened || !is_stable {
             requested_duration
         } else {
             requested_duration.max(time_for(LONG_WRITES.max(cheap_writes)))
         };
 
         let target_duration = match next_step.length {
-            StepLength::Long if self.is_simulated && !has_churn => {
+            StepLength::Long if self.is_simulated && is_stable => {
                 let seconds = (CONCLUSIVE_WRITES / next_step.rate).ceil();
                 return long_duration.max(Duration::from_secs_f64(seconds));
             }
@@ -142,11 +142,7 @@ pub(crate) fn has_events(scenario: &Scenario) -> bool {
 
 /// Whether this scenario has faults, joins, leaves or proposals.
 pub(crate) fn changes_cluster(scenario: &Scenario) -> bool {
-    let FaultPlan { faults, joins, leaves, .. } = &scenario.plan;
-    !faults.is_empty()
-        || !joins.is_empty()
-        || !leaves.is_empty()
-        || scenario.workload.proposals_per_second > 0.0
+    !scenario.is_stable() || scenario.workload.proposals_per_second > 0.0
 }
 
 fn without_events(scenario: &Scenario) -> Scenario {

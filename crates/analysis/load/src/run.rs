@@ -3,7 +3,7 @@
 use rumormill_harness::{Error, Registry, Variant};
 use rumormill_protocol::Unit;
 use rumormill_results::{
-    Invocation, LoadStep, Report, Run, Statistic, Status, StepPurpose, Summary, SummaryBuilder,
+    Invocation, LoadStep, Report, Run, Statistic, StepPurpose, Summary, SummaryBuilder,
     format::{write_rate, writes_per_second},
     metric,
 };
@@ -58,7 +58,7 @@ pub fn measure_and_save(
     if report.summary.runs.iter().all(|run| run.verdict.is_none()) {
         return Err(session.failure.unwrap_or(Error::Interrupted));
     }
-    let is_complete = report.summary.status != Status::Invalid;
+    let is_complete = session.tests.iter().all(|test| !test.verdict().unfinished);
     Ok(session.draft.finish(report, session.builder.histograms(), is_complete, session.failure))
 }
 

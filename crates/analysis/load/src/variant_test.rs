@@ -13,11 +13,18 @@ use crate::{
     evaluate::{self, StepFailure, describe},
     light_load::LightLoad,
     plan::{CONCLUSIVE_WRITES, StepPlan},
-    search::{NextStep, RateSearch},
+    search::{NextStep, RateSearch, StepLength, rounded},
 };
 
 /// The maximum number of disturbed steps to repeat, since a busy machine would disturb all of them.
 const RETRIES_MAX: usize = 4;
+
+/// A rate is tried only if this multiple of it would fit in memory. That leaves room for the backlog of an
+/// overloaded step, and for the diagnosis, which runs at a higher rate.
+const RATE_HEADROOM: f64 = 2.0;
+
+/// A step needs more memory than a run on its own, because the earlier steps have fragmented the heap.
+const FRAGMENTATION_FACTOR: f64 = 1.25;
 
 pub(crate) struct VariantTest<'a> {
     pub(crate) variant: &'a Variant,
@@ -32,6 +39,10 @@ pub(crate) struct VariantTest<'a> {
     /// Whether a step ended with an error instead of a result.
     pub(crate) has_failed: bool,
     plan: StepPlan,
+    /// Set if memory lowered the highest rate to try.
+    memory_limit: Option<LimitCause>,
+    /// The verdict of the invalid step that ended the test.
+    invalid_step: Option<Verdict>,
 
     failed_steps: Vec<FailedStep>,
     probes: Vec<Probe>,
@@ -48,24 +59,28 @@ pub(crate) struct Trial {
 
 impl<'a> VariantTest<'a> {
     pub(crate) fn new(test: &LoadTest<'_>, variant: &'a Variant, registry: &Registry) -> Self {
-        let selected =
-            test.thresholds.iter().filter(|one| variant.point.is_selected(variant.name, one.selector()));
         let (rate_thresholds, step_thresholds): (Vec<_>, Vec<_>) =
-            selected.cloned().partition(|one| one.metric().group == MetricGroup::Load);
+            test.thresholds_of(variant).cloned().partition(|one| one.metric().group == MetricGroup::Load);
         let is_simulated = variant.backend.name().has_virtual_time();
         let has_agents = variant.backend.recordable_writes_per_second(&variant.scenario).is_some();
         let first_rate = variant.scenario.workload.writes_per_second;
+        let plan = StepPlan { scenario: variant.scenario.clone(), is_simulated, has_agents };
+
+        let usable_bytes = test.usable_memory_bytes;
+        let max_rate = highest_fitting_rate(variant, &plan, test.last_rate(), usable_bytes);
 
         Self {
             variant,
             point: &variant.point,
             changed_settings: LoadTest::changed_settings(variant, registry),
-            light_load: LightLoad::new(test.last_rate(), &step_thresholds),
+            light_load: LightLoad::new(max_rate, &step_thresholds),
             step_thresholds,
             rate_thresholds,
-            search: RateSearch::new(first_rate, test.last_rate(), is_simulated),
+            search: RateSearch::new(first_rate, max_rate, is_simulated),
             has_failed: false,
-            plan: StepPlan { scenario: variant.scenario.clone(), is_simulated, has_agents },
+            plan,
+            memory_limit: (max_rate < test.last_rate()).then_some(LimitCause::Memory { usable_bytes }),
+            invalid_step: None,
 
             failed_steps: Vec::new(),
             probes: Vec::new(),
@@ -75,6 +90,10 @@ impl<'a> VariantTest<'a> {
 
     /// `None` once both the search and the diagnosis are complete.
     pub(crate) fn next_trial(&self) -> Option<Trial> {
+        if self.invalid_step.is_some() {
+            return None;
+        }
+
         let scenario = |step| self.plan.step_scenario(step, self.light_load.latency);
         if let Some(step) = self.light_load.next.or_else(|| self.search.next()) {
             return Some(Trial { step, scaled_resource: None, scenario: scenario(step) });
@@ -96,8 +115,8 @@ impl<'a> VariantTest<'a> {
         let is_light_load = self.light_load.next.is_some();
 
         // The default limit is still unknown at the light load.
-        let thresholds = if is_light_load { Vec::new() } else { self.all_step_thresholds() };
-        let mut failures = evaluate::failures(step, run, &thresholds);
+        let mut failures =
+            if is_light_load { evaluate::failures(step, run, &[]) } else { self.failures(step, run) };
         if failures.is_empty() && step.is_long() && scaled_resource.is_none() {
             failures.extend(self.check_sample_size(trial));
         }
@@ -109,13 +128,20 @@ impl<'a> VariantTest<'a> {
             return LoadStep { purpose: StepPurpose::Discarded, ..outcome };
         }
 
+        // Overload can't invalidate a simulation, so a pass at another rate would only hide the problem.
+        if self.plan.is_simulated && !run.verdict.status.is_valid() {
+            self.invalid_step = Some(run.verdict.clone());
+            self.search.record(step, &outcome);
+            return outcome;
+        }
+
         if is_light_load {
             self.light_load.record(step, run, outcome.has_passed());
 
             // Usually this is also the first step of the search.
             let starts_search = self.light_load.next.is_none()
                 && self.search.next().is_some_and(|first| first.rate == step.rate)
-                && evaluate::failures(step, run, &self.all_step_thresholds()).is_empty();
+                && self.failures(step, run).is_empty();
             if !starts_search {
                 return LoadStep { purpose: StepPurpose::LightLoad, ..outcome };
             }
@@ -140,7 +166,15 @@ impl<'a> VariantTest<'a> {
         outcome
     }
 
-    /// Real time and churn limit the length of a step, so a lower rate may merely hide the losses of a higher one.
+    fn failures(&self, step: NextStep, run: &Run) -> Vec<StepFailure> {
+        let mut failures = evaluate::failures(step, run, &self.all_step_thresholds());
+        if failures.is_empty() {
+            failures.extend(evaluate::missing_samples(run, &self.step_thresholds));
+        }
+        failures
+    }
+
+    /// Real time, faults and churn limit the length of a step, so a lower rate may merely hide the losses of a higher one.
     fn check_sample_size(&self, trial: &Trial) -> Option<StepFailure> {
         let writes = (trial.step.rate * trial.scenario.phases.measure.as_secs_f64()).round();
         if writes >= CONCLUSIVE_WRITES {
@@ -168,16 +202,23 @@ impl<'a> VariantTest<'a> {
         self.failed_steps.iter().rfind(|failed| failed.step.rate == rate)
     }
 
-    /// Why the lowest failing step failed. `None` if no step failed or more probes are needed.
+    /// What limits the rate. `None` if `--max-rate` does, or if the test is incomplete.
     pub(crate) fn cause(&self) -> Option<LimitCause> {
-        match self.lowest_failed()?.diagnose(&self.probes) {
+        let Some(failed) = self.lowest_failed() else {
+            return self.search.sustained().and(self.memory_limit.clone());
+        };
+        match failed.diagnose(&self.probes) {
             Diagnosis::Found(cause) => Some(cause),
             Diagnosis::NeedsProbe(..) => None,
         }
     }
 
-    /// The problems of the test as a whole. It is valid once it has finished.
+    /// The problems of the test as a whole. It is invalid until it has finished.
     pub(crate) fn verdict(&self) -> Verdict {
+        if let Some(verdict) = &self.invalid_step {
+            return verdict.clone();
+        }
+
         let ending = if self.has_failed { Problem::RunFailed } else { Problem::Interrupted };
         let steps = self.disturbances.len();
         let disturbed = self.disturbances.last().map(|reason| Problem::DisturbedSteps {
@@ -187,4 +228,25 @@ impl<'a> VariantTest<'a> {
         });
         [self.next_trial().map(|_| ending), disturbed].into_iter().flatten().collect()
     }
+}
+
+/// The highest rate up to `max_rate` at which a step of any length fits in memory, to within 10%. It is at least
+/// the starting rate, which the backend has already checked.
+fn highest_fitting_rate(variant: &Variant, plan: &StepPlan, max_rate: f64, usable_bytes: f64) -> f64 {
+    // Each agent checks the memory of its own host.
+    if variant.backend.name().has_hosts() {
+        return max_rate;
+    }
+
+    let fits = |rate: f64| {
+        let step = NextStep { rate: rate * RATE_HEADROOM, length: StepLength::Long, repetition: 0 };
+        let needs = Variant { scenario: plan.step_scenario(step, None), ..variant.clone() }.needs();
+        needs.memory_bytes.is_none_or(|bytes| bytes * FRAGMENTATION_FACTOR <= usable_bytes)
+    };
+    let first_rate = variant.scenario.workload.writes_per_second;
+    let mut rate = max_rate;
+    while rate > first_rate && !fits(rate) {
+        rate = rounded(rate * 0.9);
+    }
+    rate.max(first_rate)
 }

@@ -1,11 +1,14 @@
 //! Locates and loads saved results for `report` and `diff`.
 
-use std::path::{Path, PathBuf};
+use std::{
+    collections::BTreeMap,
+    path::{Path, PathBuf},
+};
 
 use rumormill_harness::Error;
 use rumormill_protocol::HINT_SEPARATOR;
 use rumormill_report::read_histograms;
-use rumormill_results::{Point, Report, Run, Summary};
+use rumormill_results::{Point, Report, Run, RunEntry, Summary};
 use rumormill_sweep::files::{
     confined, read_text_inside,
     result::{self, RESULT, SCENARIO},
@@ -44,7 +47,7 @@ pub(crate) fn directory(path: &Path) -> Result<&Path, Error> {
 
 /// The runs of a saved result, without their histograms and time series.
 pub(crate) struct SavedRuns {
-    /// The runs whose files exist. Never empty.
+    /// The finished runs. Never empty.
     pub(crate) runs: Vec<SavedRun>,
     /// Whether every planned run was measured.
     pub(crate) is_complete: bool,
@@ -67,10 +70,15 @@ pub(crate) fn read_runs(path: &Path) -> Result<SavedRuns, Error> {
         return Ok(SavedRuns { runs: vec![run], is_complete: true });
     };
 
-    let is_complete = summary
-        .runs
-        .iter()
-        .all(|run| run.verdict.is_some() && result_dir.join(&run.directory).join(RESULT).exists());
+    let has_file = |run: &RunEntry| result_dir.join(&run.directory).join(RESULT).exists();
+    if !summary.is_diff
+        && !summary.runs.iter().any(has_file)
+        && let Some(restored) = restore_runs(&summary, result_dir)
+    {
+        return Ok(restored);
+    }
+
+    let is_complete = summary.runs.iter().all(|run| run.verdict.is_some() && has_file(run));
     let mut runs = Vec::new();
     for run in summary.runs {
         let directory = result_dir.join(run.directory);
@@ -87,6 +95,19 @@ pub(crate) fn read_runs(path: &Path) -> Result<SavedRuns, Error> {
             .hint("rerun the original command with `--resume`"));
     }
     Ok(SavedRuns { runs, is_complete })
+}
+
+/// The runs of a summary that was saved without them, or `None` if none has finished.
+fn restore_runs(summary: &Summary, result_dir: &Path) -> Option<SavedRuns> {
+    let rows: BTreeMap<_, _> = summary.rows.iter().map(|row| (row.name(), row)).collect();
+    let restore = |entry: &RunEntry| {
+        let saved = rows.get(&entry.point.row_name(&entry.variant))?.restore_run(entry)?;
+        Some(SavedRun { directory: result_dir.join(&entry.directory), saved })
+    };
+
+    let runs: Vec<_> = summary.runs.iter().filter_map(restore).collect();
+    let is_complete = runs.len() == summary.runs.len();
+    (!runs.is_empty()).then_some(SavedRuns { runs, is_complete })
 }
 
 /// Reads a summary and whatever chart data still exists. A single run is summarized on the fly.

@@ -18,6 +18,9 @@ const DELIVERY_BYTES: f64 = 80.0;
 /// Roughly how long a delivery occupies memory. Those of each writer's latest write are never freed.
 const DELIVERY_KEPT_SECONDS: f64 = 10.0;
 
+/// Roughly how long an overwritten value occupies memory, from being scheduled until no node needs it.
+const VALUE_KEPT_SECONDS: f64 = 1.0;
+
 /// CPU-seconds per idle node per simulated second.
 const IDLE_NODE_FRACTION: f64 = 20e-6;
 /// CPU time per delivery in a small cluster.
@@ -63,7 +66,14 @@ impl Sim {
         bytes_per_node += kept_writes * DELIVERY_BYTES;
         bytes_per_node += scenario.changed_keys_per_node() * footprint.changed_key_bytes;
 
-        PROCESS_BYTES + nodes as f64 * (bytes_per_node + nodes as f64 * footprint.member_bytes)
+        // Each node decodes its own copy of a value from QUIC packets, and only the sync strategies deduplicate them.
+        let is_shared =
+            factory.fidelity(scenario) != Fidelity::Quic || scenario.node.capabilities.sync.is_some();
+        let value_copies = if is_shared { 1 } else { nodes };
+
+        PROCESS_BYTES
+            + written_bytes(scenario, value_copies)
+            + nodes as f64 * (bytes_per_node + nodes as f64 * footprint.member_bytes)
     }
 
     /// Estimates a scenario's memory usage in bytes.
@@ -108,4 +118,11 @@ impl Sim {
             fits / step * step
         )))
     }
+}
+
+/// The memory of the written values, which add to the initial state, which is never freed.
+fn written_bytes(scenario: &Scenario, copies: usize) -> f64 {
+    let latest = scenario.random_write_count().min(scenario.stored_data().keys as f64);
+    let in_flight = scenario.peak_writes_per_second() * VALUE_KEPT_SECONDS;
+    (latest * copies as f64 + in_flight) * scenario.workload.write_bytes as f64
 }

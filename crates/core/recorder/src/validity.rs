@@ -269,6 +269,11 @@ fn check_writes(verdict: &mut Verdict, run: &Run, evidence: &Evidence) {
     {
         verdict.add(Problem::RejectedWrites { rejected, due, rejection });
     }
+
+    let nodes = run.metrics.count(metric::DIVERGED);
+    if nodes > 0 {
+        verdict.add(Problem::Diverged { nodes });
+    }
 }
 
 fn check_transport(verdict: &mut Verdict, run: &Run, evidence: &Evidence) {

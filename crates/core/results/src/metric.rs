@@ -45,6 +45,8 @@ pub struct Metric {
     /// Its heading in tables.
     pub group: MetricGroup,
     pub(crate) basis: Basis,
+    /// Each rule, and the statistics that it applies to instead of the default one.
+    rules: &'static [(RegressionRule, &'static [Statistic])],
     /// Set for distributions.
     pub statistic: Option<Statistic>,
     /// Set for the bandwidth of one message type.
@@ -98,6 +100,20 @@ pub enum Level {
     Listed,
     /// In `keys metrics`.
     Main,
+}
+
+/// How `diff` decides that a metric has regressed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RegressionRule {
+    /// The change exceeds the tolerance, and a t-test finds it significant.
+    TTest,
+    /// Like `TTest`, but a large change also counts if every new run is worse than every old one. This only
+    /// suits metrics that vary little between seeds.
+    Shift,
+    /// Like `TTest`, but the metric stays zero in a healthy cluster, so a single new run with a violation counts.
+    Safety,
+    /// Like `TTest` with a wider tolerance, for the resources of code that has its own processes.
+    Cost,
 }
 
 /// The kind of measurement behind a metric. An overloaded machine does not affect all kinds alike.
@@ -282,6 +298,15 @@ impl Metric {
         self.is_listed() && is_typical && self.better != Better::Neither && self.group != MetricGroup::Machine
     }
 
+    /// How `diff` judges it, or `None` if it isn't judged by default.
+    pub fn regression_rule(self) -> Option<RegressionRule> {
+        let (rule, _) = self.rules.iter().find(|(_, statistics)| match statistics {
+            [] => self == self.base(),
+            listed => self.statistic.is_some_and(|own| listed.contains(&own)),
+        })?;
+        Some(*rule)
+    }
+
     /// Whether it counts something that went wrong, such as lost writes.
     pub fn is_error_count(self) -> bool {
         self.unit == Unit::Count && self.better == Better::Lower
@@ -315,6 +340,12 @@ impl<'de> Deserialize<'de> for Metric {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    /// `diff` may have nothing but a summary, whose runs only have the listed metrics.
+    #[test]
+    fn judged_metrics_are_listed() {
+        assert!(Metric::all().filter(|metric| metric.regression_rule().is_some()).all(Metric::is_listed));
+    }
 
     #[test]
     fn each_name_refers_to_one_metric() {

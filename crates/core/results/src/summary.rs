@@ -10,6 +10,7 @@ mod load;
 mod parameter;
 mod point;
 mod samples;
+mod setup;
 mod status;
 mod stems;
 
@@ -24,7 +25,7 @@ use crate::{
 
 pub use self::{
     bottleneck::*, builder::*, differences::*, invocation::*, load::*, parameter::*, point::*, samples::*,
-    status::*,
+    setup::*, status::*,
 };
 
 /// The content of `summary.json`. Numbers are in base units: bytes, seconds and fractions from 0 to 1.
@@ -122,6 +123,8 @@ pub struct Row {
     pub warnings: Vec<String>,
     /// What was measured, or `None` if no run produced a result.
     pub conditions: Option<Conditions>,
+    /// The inputs, or `None` if no run produced a result.
+    pub setup: Option<Setup>,
     /// The sample counts, summed over the runs.
     pub samples: Samples,
     /// The [`Summary::ratio_metric`] as a multiple of the baseline row's.

@@ -40,11 +40,42 @@ impl KeyDifference {
     /// `changed` holds the [`changed_settings`] settings of both scenarios. Lists such as faults and zones
     /// have no defaults.
     pub fn is_changed_default(&self, changed: [&[String]; 2]) -> bool {
-        let is_in_list = self.path.contains(' ');
-        let set = format!("{}=", self.path);
-        let is_set = changed.into_iter().flatten().any(|setting| setting.starts_with(&set));
-        !is_in_list && !is_set && !TITLE_KEYS.contains(&self.path.as_str())
+        !changed.iter().any(|changed| is_explicit(&self.path, changed))
     }
+
+    fn new(path: &str, values: [&str; 2], labels: [&str; 2]) -> Self {
+        let [old, new] = values.map(shortened);
+        Self { path: path.to_owned(), text: format!("{path} is {old} {} and {new} {}", labels[0], labels[1]) }
+    }
+}
+
+fn is_explicit(path: &str, changed: &[String]) -> bool {
+    let is_in_list = path.contains(' ');
+    let set = format!("{path}=");
+    is_in_list || TITLE_KEYS.contains(&path) || changed.iter().any(|setting| setting.starts_with(&set))
+}
+
+/// Lists what a scenario file doesn't leave to a default, as `path=value`, apart from the seed. Unlike its
+/// [`changed_settings`], which are for display, these are complete and unabridged.
+pub fn explicit_settings(scenario_toml: &str, changed: &[String]) -> Vec<String> {
+    let mut values = values_by_path(scenario_toml);
+    values.retain(|path, _| path != "seed" && is_explicit(path, changed));
+    values.iter().map(|(path, value)| format!("{path}={}", value.trim_matches('"'))).collect()
+}
+
+/// Like [`differences`], for two lists of [`explicit_settings`].
+pub fn explicit_differences(settings: [&[String]; 2], labels: [&str; 2]) -> Vec<KeyDifference> {
+    let [old, new]: [BTreeMap<_, _>; 2] =
+        settings.map(|list| list.iter().filter_map(|setting| setting.split_once('=')).collect());
+
+    let mut differences = Vec::new();
+    for path in BTreeSet::from_iter(old.keys().chain(new.keys())) {
+        let values = [&old, &new].map(|side| side.get(path).copied().unwrap_or("not set"));
+        if !is_same_value(values[0], values[1]) {
+            differences.push(KeyDifference::new(path, values, labels));
+        }
+    }
+    differences
 }
 
 /// Lists the non-default settings of a scenario, such as `network.latency=300ms`.
@@ -129,10 +160,7 @@ pub fn differences(
         let old_value = old.get(path).or(default).map_or("not set", String::as_str);
         let new_value = new.get(path).or(default).map_or("not set", String::as_str);
         if !is_same_value(old_value, new_value) {
-            let old_value = shortened(old_value);
-            let new_value = shortened(new_value);
-            let text = format!("{path} is {old_value} {} and {new_value} {}", labels[0], labels[1]);
-            differences.push(KeyDifference { path: path.clone(), text });
+            differences.push(KeyDifference::new(path, [old_value, new_value], labels));
         }
     }
 

@@ -49,7 +49,9 @@ mod zones;
 pub use backend::BackendKind;
 pub use builder::{ReadText, ReadTextError, ScenarioBuilder};
 pub use clock::Clock;
-pub use differences::{KeyDifference, changed_settings, differences};
+pub use differences::{
+    KeyDifference, changed_settings, differences, explicit_differences, explicit_settings,
+};
 pub use error::{ScenarioError, shortened};
 pub use fault::{Direction, Fault, FaultKind, FaultSettings, HostState, RecurrenceTiming, RestartAddress};
 pub use fidelity::{AUTO_QUIC_NODES_MAX, Fidelity};

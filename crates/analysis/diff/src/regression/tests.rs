@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use rand::RngExt;
 use rumormill_protocol::seeded_rng;
-use rumormill_results::{Run, Threshold, VerdictStatus};
+use rumormill_results::{Run, Statistic, Threshold, VerdictStatus};
 use rumormill_scenario::Protocols;
 
 use super::*;
@@ -146,6 +146,54 @@ fn a_regression_is_both_large_and_significant() {
     assert_eq!(finding([900.0, 1_200.0, 1_500.0]), Finding::NotSignificant);
 }
 
+/// The finding for a metric with these values in runs of different seeds, or `None` if it isn't judged.
+fn finding_of(
+    metric: Metric,
+    values: Sides<[f64; 3]>,
+    boot: &str,
+    min_effect: Option<f64>,
+) -> Option<Finding> {
+    let side = |first_seed, values: [f64; 3]| {
+        let mut side = runs(first_seed, &[600.0; 3]);
+        for (run, value) in side.iter_mut().zip(values) {
+            run.metrics.set(metric, value);
+            run.conditions.settings = vec![format!("cluster.boot={boot}")];
+        }
+        side
+    };
+    let diff = diff_runs(side(1, values.old), side(11, values.new), min_effect);
+    let row = find(&diff, &metric.name());
+    row.is_judged.then_some(row.finding)
+}
+
+#[test]
+fn a_large_shift_of_all_runs_needs_no_significance_for_steady_metrics() {
+    let old = [8.0, 9.0, 10.0];
+    let shifted = Sides { old, new: [10.1, 11.0, 20.0] };
+    let named = |name| Metric::find(name).expect("a metric");
+
+    for metric in ["bandwidth", "convergence-mean", "detection-mean", "join-propagation", "boot"].map(named) {
+        assert_eq!(finding_of(metric, shifted, "join", None), Some(Finding::Worse), "{metric}");
+        assert_eq!(finding_of(metric, shifted, "join", Some(0.6)), Some(Finding::Small), "{metric}");
+        for new in [[9.9, 11.0, 20.0], [10.1, 10.2, 13.0]] {
+            let finding = finding_of(metric, Sides { old, new }, "join", None);
+            assert_eq!(finding, Some(Finding::NotSignificant), "{metric}: {new:?}");
+        }
+    }
+    for metric in ["convergence-p99", "recovery", "catch-up", "catch-up-bytes"].map(named) {
+        assert_eq!(finding_of(metric, shifted, "join", None), Some(Finding::NotSignificant), "{metric}");
+    }
+    assert_eq!(finding_of(metric::BOOT, shifted, "warm", None), None);
+}
+
+#[test]
+fn one_run_with_a_safety_violation_is_a_regression() {
+    for metric in [metric::TWO_LEADERS, metric::CONFLICTING_DECISIONS, metric::DISAPPEARED] {
+        let values = Sides { old: [0.0; 3], new: [0.0, 1.0, 0.0] };
+        assert_eq!(finding_of(metric, values, "warm", None), Some(Finding::Worse), "{metric}");
+    }
+}
+
 #[test]
 fn pairing_by_seed_removes_variance_between_seeds() {
     let old = || runs(1, &[100.0, 300.0, 900.0]);
@@ -156,13 +204,19 @@ fn pairing_by_seed_removes_variance_between_seeds() {
 }
 
 #[test]
-fn false_regression_rate_is_below_5_percent() {
+fn the_false_alarm_rate_of_the_t_test_is_below_5_percent() {
     let mut random = seeded_rng(1);
     for (noise, first_seed) in [(0.05, 11), (0.9, 11), (0.9, 1)] {
-        let mut draw =
-            |first_seed| runs(first_seed, &[(); 3].map(|()| 1.0 + random.random_range(-noise..noise)));
-        let alarms =
-            (0..1_000).filter(|_| bandwidth_finding(draw(1), draw(first_seed)) == Finding::Worse).count();
+        let mut draw = |first_seed| {
+            let mut side = runs(first_seed, &[600.0; 3]);
+            for run in &mut side {
+                run.metrics.set(metric::RECOVERY, 1.0 + random.random_range(-noise..noise));
+            }
+            single_point(side)
+        };
+        let pairs = (0..1_000).map(|_| Sides { old: draw(1), new: draw(first_seed) });
+        let alarms: usize =
+            pairs.map(|sides| evaluate(&sides, &Criteria::default()).regressions().count()).sum();
         assert!(alarms < 50, "{alarms} with {noise}");
     }
 }

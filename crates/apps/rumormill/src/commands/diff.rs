@@ -15,7 +15,8 @@ use rumormill_report::{
     histogram_files, summary_files,
 };
 use rumormill_results::{
-    Better, LoadResult, Metric, MetricGroup, Report, Status, Summary, check_selector, metric::NODE_COSTS,
+    Better, LoadResult, Metric, MetricGroup, Report, Status, Summary, Threshold, check_selector,
+    metric::NODE_COSTS,
 };
 use rumormill_sweep::files::{
     OverwritePolicy, RunDirectory, result::load_recording, save::save_summary, summary,
@@ -43,20 +44,23 @@ Examples:
   rumormill diff runs/compare --across variant=full,delta";
 
 pub(crate) const DETAILS: &str = "\
-`diff` checks bandwidth, convergence-mean, convergence-p99, detection-mean, recovery, catch-up and
-catch-up-bytes, and the failure counts undelivered, diverged, lost-keys, rejected-writes, undetected
-and false-positives. It fails if one of these metrics or a whole row is missing from NEW.
+`diff` checks bandwidth, convergence-mean, convergence-p99, detection-mean, recovery, catch-up,
+catch-up-bytes, join-propagation and, if the cluster boots by joining, boot. It also checks the failure
+counts rejected-writes, undetected and false-positives, and the safety metrics undelivered, diverged,
+lost-keys, disappeared, two-leaders and conflicting-decisions. It fails if one of these metrics or a
+whole row is missing from NEW.
 
 A metric regresses if its mean is more than 5% worse and a t-test, paired by seed where the seeds
-match, gives p <= 0.05 after the Benjamini-Hochberg correction. A failure count also regresses if it
-is zero in every old run and positive in every new one. For undelivered, diverged and lost-keys,
-a single new run is enough.
+match, gives p <= 0.05 after the Benjamini-Hochberg correction. Bandwidth, the two mean latencies,
+join-propagation and boot also regress if they are more than 25% worse and every new run is worse than
+every old one. So does a failure count that is zero in every old run and positive in every new one.
+For a safety metric, a single new run is enough.
 
 The test needs three runs per side. With fewer, `diff` passes identical results and checks
 --threshold, and otherwise exits with code 4.
 
-Load tests are compared by their sustained rates. A drop of more than 15% (25% with real nodes) is a regression, and so is new data loss or a rise of more
-than 25% in the default limit on convergence.
+Load tests are compared by their sustained rates. A drop of more than 15% (25% with real nodes) is a
+regression, and so is new data loss or a rise of more than 25% in the default limit on convergence.
 
 Exit codes:
   0  No regression
@@ -112,7 +116,7 @@ pub(crate) fn run(args: &DiffArgs, registry: &Registry) -> Result<u8, Error> {
     let min_effect = args.min_effect.as_deref().map(parse_min_effect).transpose()?;
     let mut paths = [Some(&args.old), args.new.as_ref()].into_iter().flatten();
     if paths.any(|path| read_load_test(path).is_ok()) {
-        compare_load_tests(args, min_effect)
+        compare_load_tests(args, min_effect, registry)
     } else {
         compare_runs(args, min_effect, registry)
     }
@@ -137,14 +141,23 @@ fn compare_runs(args: &DiffArgs, min_effect: Option<f64>, registry: &Registry) -
         );
     }
 
-    let old = points(&saved[0], &criteria);
+    // Without histograms, a tail is that of the worst run, which mustn't be compared with a merged one.
+    let has_histograms = saved.iter().all(|side| side.runs[0].saved.origin.is_complete());
+    let mut requested =
+        criteria.thresholds.iter().map(Threshold::metric).chain(criteria.only.iter().copied());
+    if !has_histograms && let Some(metric) = requested.find(|metric| !metric.is_listed()) {
+        return Err(Error::input(format!("a summary doesn't have `{metric}` for each run"))
+            .hint("pass the whole result directories, or choose a metric of runs.csv"));
+    }
+
+    let old = points(&saved[0], &criteria, has_histograms);
     let compared = if let Some(settings) = &args.across {
         let sides = split_by_setting(&old, settings)
             .map_err(|problem| Error::input(format!("--across {settings}: {problem}")))?;
         Comparison::of_settings(&sides, &criteria, registry.protocols())
     } else {
         Comparison::of_results(
-            &Sides { old, new: points(&saved[1], &criteria) },
+            &Sides { old, new: points(&saved[1], &criteria, has_histograms) },
             &criteria,
             registry.protocols(),
         )
@@ -192,7 +205,7 @@ fn compare_runs(args: &DiffArgs, min_effect: Option<f64>, registry: &Registry) -
     Ok(exit_code(comparison.conclusion))
 }
 
-fn points(saved: &SavedRuns, criteria: &Criteria) -> Vec<ComparedPoint> {
+fn points(saved: &SavedRuns, criteria: &Criteria, has_histograms: bool) -> Vec<ComparedPoint> {
     // The histograms of a sweep can take gigabytes, and its charts don't use them.
     let needs_histograms =
         saved.runs.iter().all(|run| run.saved.labels.point == saved.runs[0].saved.labels.point)
@@ -200,7 +213,10 @@ fn points(saved: &SavedRuns, criteria: &Criteria) -> Vec<ComparedPoint> {
 
     ComparedPoint::group(saved.runs.iter().map(|run| {
         let mut measurement = run.saved.clone();
-        if needs_histograms && let Err(error) = load_recording(&mut measurement, &run.directory) {
+        if has_histograms
+            && needs_histograms
+            && let Err(error) = load_recording(&mut measurement, &run.directory)
+        {
             output::print_warning(&format!(
                 "ignoring the histograms in {}: {error}",
                 run.directory.display()
@@ -240,7 +256,7 @@ fn print(args: &DiffArgs, layout: &Layout, last_line: String) -> Result<(), Erro
 }
 
 /// Compares the sustained rates of two load tests.
-fn compare_load_tests(args: &DiffArgs, min_effect: Option<f64>) -> Result<u8, Error> {
+fn compare_load_tests(args: &DiffArgs, min_effect: Option<f64>, registry: &Registry) -> Result<u8, Error> {
     let new_path = match &args.new {
         Some(path) if args.only.is_empty() && args.out.is_none() && !args.all_metrics => path,
         _ => {
@@ -255,8 +271,7 @@ fn compare_load_tests(args: &DiffArgs, min_effect: Option<f64>) -> Result<u8, Er
     let old = read_load_test(&args.old)?;
     let new = read_load_test(new_path)?;
     for threshold in &thresholds {
-        if threshold.metric().group != MetricGroup::Load && !LoadResult::ERRORS.contains(&threshold.metric())
-        {
+        if threshold.metric().group != MetricGroup::Load && !LoadResult::is_error(threshold.metric()) {
             return Err(Error::input(format!("threshold `{threshold}` doesn't apply to load tests"))
                 .hint("try 'sustained >= -10%' or 'convergence-limit <= +50%'"));
         }
@@ -264,16 +279,12 @@ fn compare_load_tests(args: &DiffArgs, min_effect: Option<f64>) -> Result<u8, Er
         check_selector(threshold, threshold.selector(), rows).map_err(Error::input)?;
     }
 
-    let comparison = match LoadComparison::new(&old, &new, min_effect, &thresholds) {
+    let comparison = match LoadComparison::new(&old, &new, min_effect, &thresholds, registry.protocols()) {
         Ok(comparison) => comparison,
         Err(rejection) => return reject(args, &rejection),
     };
     if args.json {
-        let settings = SettingDifferences {
-            experiment_settings: comparison.diff.reasons.clone(),
-            ..SettingDifferences::default()
-        };
-        print_json(comparison.conclusion, &comparison.diff, &comparison.layout, &settings)?;
+        print_json(comparison.conclusion, &comparison.diff, &comparison.layout, &comparison.settings)?;
     } else {
         print(args, &comparison.layout, last_line(comparison.conclusion, &comparison.failures, ""))?;
     }

@@ -1,7 +1,7 @@
 //! `rumormill load`: finds the highest write rate that a cluster sustains.
 
 use clap::{Arg, Args};
-use rumormill_harness::{Error, Registry, Variant, comparison};
+use rumormill_harness::{Error, Registry, Resources, Variant, comparison};
 use rumormill_load::{LoadTest, STATE_KEYS, with_defaults};
 use rumormill_node::SyncStrategy;
 use rumormill_protocol::{ParseNumberError, parse_number};
@@ -32,16 +32,17 @@ More examples:
   rumormill load --on sim --set cluster.cpu_per_packet=100us --value-size 256B
   rumormill load --on sim --values mine.jsonl --writers 1
   rumormill load --on sim --protocol rumormill,memberlist --threshold 'convergence-p99 <= 5s'
+  rumormill load --on sim --preset crash --threshold 'convergence-p99 <= 10s'
   rumormill load --on sim --sync digest,delta-tree
   rumormill load --on sim --nodes 10,30,100  Plot throughput vs. cluster size
   rumormill load --hosts a,b,c               Run real nodes on three hosts
-  rumormill load --preset crash --on sim     Inject faults during the confirmation step
   rumormill diff runs/before runs/after      Compare two load tests
 
 `load` raises the write rate in steps until one fails, finds the limit to within 10%, and confirms a
 rate just below it with a longer step. When simulated, the limit itself must first pass with three
-seeds. A step fails if it misses a threshold or delivers writes more slowly than they are offered.
-A delivery is one value reaching one node.
+seeds. A step fails if it is invalid, misses a threshold or delivers writes more slowly than they are
+offered. A delivery is one value reaching one node. Faults and churn happen in the confirmation step,
+and need a threshold on convergence.
 
 By default, 100 real nodes run rumormill's own protocol with 1 kB random values. Simulated nodes get
 network.rate=10mbit and cluster.cpu_per_packet=25us unless you set a link or CPU limit yourself.
@@ -55,7 +56,7 @@ Exit codes:
   0  A sustainable rate was found
   1  No rate passed, or a 'sustained >= N' threshold failed
   2  Invalid input
-  3  Interrupted (completed steps are saved)
+  3  Invalid or interrupted (completed steps are saved)
   5  The test failed to run";
 
 #[derive(Debug, Args)]
@@ -111,7 +112,14 @@ pub(crate) fn run(args: &LoadArgs, registry: &Registry) -> Result<u8, Error> {
     }
 
     let variants = &args.cases.variants(&matrix, &defaulted_keys, registry)?;
-    let test = LoadTest { variants, thresholds: cases::thresholds(variants)?, max_rate: args.max_rate };
+    let usable_memory_bytes =
+        if options.backend.force { f64::INFINITY } else { Resources::current().usable_memory_bytes() };
+    let test = LoadTest {
+        variants,
+        thresholds: cases::thresholds(variants)?,
+        max_rate: args.max_rate,
+        usable_memory_bytes,
+    };
     test.check()?;
 
     if options.dry_run {
@@ -143,6 +151,15 @@ fn matrix(builder: ScenarioBuilder) -> Result<Matrix, Error> {
     if matrix.cases[0].scenario.repetitions > Some(1) {
         return Err(Error::input("`load` doesn't support `repetitions`")
             .hint("remove it, and rerun the test with a different `--seed` instead"));
+    }
+    for scenario in matrix.cases.iter().map(|case| &case.scenario) {
+        if scenario.workload.delete_fraction > 0.0 && !scenario.node.capabilities.has_deletes {
+            return Err(Error::input(format!(
+                "`workload.delete_fraction` is set, but `{}` does not support deletes",
+                scenario.protocol
+            ))
+            .hint("set it to 0, or choose another protocol"));
+        }
     }
     Ok(matrix)
 }

@@ -5,7 +5,9 @@ use std::{fs, path::Path};
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::support::{command, error_message, normalized_stdout, output, over_idle, raw_command, summary};
+use crate::support::{
+    REPOSITORY, codes, command, error_message, normalized_stdout, output, over_idle, raw_command, summary,
+};
 
 fn dir() -> TempDir {
     tempfile::tempdir().expect("a temporary directory")
@@ -50,6 +52,7 @@ fn data_loss_in_a_single_run_is_a_regression() {
         run_library(dir, bug, "--repetitions 6", 0);
         let counts = per_run(&dir.join(bug), metric);
         assert!(counts.contains(&0.0) && counts.iter().any(|count| *count > 0.0), "{counts:?}");
+        assert_eq!(codes(&summary(&dir.join(bug))).contains(&"diverged"), bug == "corrupt");
 
         let last_line = failed_diff(dir, &format!("none {bug}"));
         assert!(last_line.contains(&format!("{metric} regressed")), "{last_line}");
@@ -228,4 +231,69 @@ fn a_worst_case_comes_from_the_worst_run() {
     assert_eq!(summary(&dir.join("out"))["rows"][0]["metrics"]["recovery"], Value::from(worst));
 
     run(dir, &format!("{options} --threshold recovery<{}s", f64::midpoint(mean, worst)), 1);
+}
+
+/// Copies a result's `summary.json`, and nothing else, to `NAME-summary`.
+fn copy_summary(dir: &Path, name: &str) {
+    let copy = dir.join(format!("{name}-summary"));
+    fs::create_dir_all(&copy).expect("writable");
+    fs::copy(dir.join(name).join("summary.json"), copy.join("summary.json")).expect("it was saved");
+}
+
+#[test]
+fn a_summary_alone_is_judged_like_the_whole_result() {
+    let directory = dir();
+    let dir = directory.path();
+    let common = "run --on sim -n 6 -d 5s --sync delta --set fault=[{at='1s',kind='pause',nodes=1,for='1s'}]";
+    run(dir, &format!("{common} --out old"), 0);
+    copy_summary(dir, "old");
+
+    for (options, code) in [
+        ("", 0),
+        ("--set node.sync_interval=4s", 1),
+        ("--set fault.1.for=2s", 4),
+        ("--set network.latency=0s", 4),
+    ] {
+        run(dir, &format!("{common} {options} --out new"), 0);
+        copy_summary(dir, "new");
+        for sides in ["old new", "old-summary new", "old new-summary", "old-summary new-summary"] {
+            normalized_stdout(&mut raw_command(dir, &format!("diff {sides} --markdown")), code);
+        }
+    }
+
+    let mut saved =
+        raw_command(Path::new(REPOSITORY), "diff bench-results/compare bench-results/compare --markdown");
+    assert!(normalized_stdout(&mut saved, 0).contains("detection-mean"));
+}
+
+/// A report abbreviates this many links to their number.
+#[test]
+fn another_latency_between_zones_is_not_comparable() {
+    let directory = dir();
+    let dir = directory.path();
+    let matrix = "ms,a,b,c,d,e\na,1,X,X,X,X\nb,X,1,X,X,X\nc,X,X,1,X,X\nd,X,X,X,1,X\ne,X,X,X,X,1\n";
+    for measure in ["run --runs 1", "load --max-rate 10"] {
+        for ms in ["10", "80"] {
+            fs::write(dir.join("zones.csv"), matrix.replace('X', ms)).expect("writable");
+            let options = "--on sim --fidelity message -n 5 --value-size 16B --state-size 1kB --set network.matrix=zones.csv";
+            run(dir, &format!("{measure} {options} --out {ms}"), 0);
+        }
+        assert!(normalized_stdout(&mut command(dir, "diff 10 80"), 4).contains("network.between"));
+    }
+}
+
+#[test]
+#[ignore = "slow: simulates many runs"]
+fn three_runs_show_a_regression_in_what_a_preset_measures() {
+    let directory = dir();
+    let dir = directory.path();
+    for (options, slower, metric) in [
+        ("--preset versions", "suspicion_mult=6", "detection-mean"),
+        ("--preset churn --protocol memberlist -n 24 --rate 0", "gossip_interval=3s", "join-propagation"),
+        ("--preset join --protocol memberlist -n 24 --rate 0", "gossip_interval=3s", "boot"),
+    ] {
+        run(dir, &format!("run --on sim {options} --out old"), 0);
+        run(dir, &format!("run --on sim {options} --set node.{slower} --out new"), 0);
+        assert!(failed_diff(dir, "old new").contains(metric), "{options}");
+    }
 }

@@ -208,6 +208,34 @@ fn faults_run_only_in_the_long_step_and_replay_from_saved_scenario() {
     }
 }
 
+#[test]
+fn steps_with_faults_are_equally_long_at_any_rate() {
+    let dir = dir();
+    let options = "--on sim -n 6 -d 12s --state-size 20kB --threshold convergence-p99<=10s \
+        --set fault=[{at='3s',kind='partition',nodes=1,for='3s'}]";
+    for rate in [1.0, 20.0] {
+        let test = load(dir.path(), &format!("{options} --rate {rate} --max-rate {rate}"), 0);
+        assert_eq!(test["sustained"], rate);
+        let confirmation = &steps(dir.path())[count(&test["row"]) as usize];
+        assert_eq!(confirmation["conditions"]["measured_seconds"], 12.0);
+    }
+}
+
+/// macOS doesn't enforce `ulimit -v`.
+#[cfg(target_os = "linux")]
+#[test]
+#[ignore = "slow: simulates gigabytes of writes"]
+fn a_lack_of_memory_ends_the_search_with_a_lower_bound() {
+    let dir = dir();
+    let script = r#"ulimit -v 488000 && exec "$0" load --on sim -n 3 --set network.rate=10gbit --value-size 30kB --json"#;
+    let mut shell = crate::process::clean_command("sh");
+    shell.current_dir(dir.path()).args(["-c", script, crate::support::binary()]);
+
+    let test = &json(&shell.output().expect("the shell runs"))["load"][0];
+    assert_eq!([&test["status"], &test["limited_by"]], ["PASS", "machine"]);
+    assert!(number(&test["sustained"]) >= 10.0 && test["lowest_failing"].is_null(), "{test:#}");
+}
+
 /// foca loses about 3% of writes at any load, and churn limits each step to 30 s.
 #[test]
 #[ignore = "slow: simulates many steps"]
@@ -245,7 +273,10 @@ fn send_queue_bottleneck_and_lost_writes_are_reported() {
     assert!((17.0..=20.0).contains(&number(&queue["sustained"])), "{queue:#}");
     assert_eq!(queue["limited_by"], "protocol", "{queue:#}");
 
-    let lossy = planted("--set node.loses_each=120 --max-rate 10");
+    let rare_losses = "--set node.loses_each=120 --rate 10 --max-rate 10";
+    assert!(number(&planted(rare_losses)["sustained"]) < 10.0);
+    let lossy = planted(&format!("{rare_losses} --threshold undelivered<=100"));
+    assert_eq!(lossy["sustained"], 10.0);
     assert!(number(&lossy["errors"]["undelivered"]) > 0.0, "{lossy:#}");
 
     // A low rate must not hide a loss of 2.5%.
@@ -255,7 +286,7 @@ fn send_queue_bottleneck_and_lost_writes_are_reported() {
 
 #[test]
 #[ignore = "slow: simulates many steps of several minutes"]
-fn the_sustained_rate_holds_for_minutes_and_only_a_slower_link_is_a_regression() {
+fn the_sustained_rate_holds_for_minutes_and_only_a_wasteful_strategy_is_a_regression() {
     let dir = dir();
     let variant = load(dir.path(), SLOW_LINK, 0);
     for (factor, exit_code) in [(1.0, 0), (1.4, 1)] {
@@ -268,7 +299,9 @@ fn the_sustained_rate_holds_for_minutes_and_only_a_slower_link_is_a_regression()
     }
 
     fs::rename(dir.path().join("out"), dir.path().join("old")).expect("writable");
-    for (options, exit_code) in [(format!("{SLOW_LINK} --seed 6"), 0), (SLOW_LINK.replace("500", "350"), 1)] {
+    for (options, exit_code) in
+        [(format!("{SLOW_LINK} --seed 6"), 0), (format!("{SLOW_LINK} --sync rumor"), 1)]
+    {
         load(dir.path(), &options, 0);
         assert_eq!(output(dir.path(), "diff old out").status.code(), Some(exit_code), "{options}");
     }
@@ -308,7 +341,10 @@ fn the_bottleneck_follows_from_the_threshold_that_failed() {
 
     let one_rate = "--on sim --max-rate 1 --rate 1";
     check(
-        &format!("{one_rate} -n 10 --set cluster.keys_per_node=20 --set workload.joins_per_second=0.1"),
+        &format!(
+            "{one_rate} -n 10 --set cluster.keys_per_node=20 --set workload.joins_per_second=0.1 \
+             --threshold convergence-p99<=1s"
+        ),
         0,
         "none",
     );
@@ -360,11 +396,15 @@ fn a_threshold_on_the_rate_sets_the_exit_code_and_diff_finds_a_lower_rate() {
     assert_eq!(diff(""), Some(0));
 
     load(dir.path(), &format!("{TINY} --max-rate 10"), 0);
-    assert_eq!(diff(""), Some(0), "a lower --max-rate is not a regression");
+    assert_eq!(diff(""), Some(4), "a lower --max-rate could hide a regression");
     load(dir.path(), &TINY.replace("5s", "4s"), 0);
     assert_eq!(diff(""), Some(4), "a shorter long step looks better");
 
-    load(dir.path(), &TINY.replace("250kbit", "150kbit"), 0);
+    load(dir.path(), &TINY.replace("250kbit", "350kbit"), 0);
+    assert_eq!(diff(""), Some(4), "a faster link looks better");
+
+    // The server sends every write, so its link saturates sooner.
+    load(dir.path(), &format!("{TINY} --protocol central"), 0);
     assert_eq!(diff(""), Some(1));
     assert_eq!(diff("--threshold sustained>=0"), Some(0));
 
@@ -429,6 +469,12 @@ fn invalid_input_gets_a_hint() {
             ("load --on sim --repetitions 3", "--seed"),
             ("load --on sim --threshold sustained<=5", "sustained >="),
             ("load --on sim --set stage=[{duration='5s',writes_per_second=1}]", "stage"),
+            ("load --on sim --protocol all-to-all --set workload.delete_fraction=0.5", "deletes"),
+            ("load --on sim --preset crash", "convergence threshold"),
+            (
+                "load --on sim --set workload.joins_per_second=1 --threshold bandwidth<1MB/s",
+                "convergence threshold",
+            ),
         ],
     );
 }

@@ -7,9 +7,13 @@ use serde_json::Value;
 use crate::support::{codes, error_message, normalized_stdout, number, output, raw_command, result};
 
 fn with_store(dir: &Path, bug: &str, arguments: &str) -> Command {
+    with_wrapped_store(dir, "", bug, arguments)
+}
+
+fn with_wrapped_store(dir: &Path, wrapper: &str, bug: &str, arguments: &str) -> Command {
     let manifest = env!("CARGO_MANIFEST_DIR");
     let mut command = raw_command(dir, arguments);
-    command.args(["--library", &format!("python3 -B '{manifest}/tests/suite/store.py' {bug}")]);
+    command.args(["--library", &format!("{wrapper}python3 -B '{manifest}/tests/suite/store.py' {bug}")]);
     command.env("PYTHONPATH", format!("{manifest}/../../../examples/library"));
     command
 }
@@ -34,6 +38,15 @@ fn a_store_starts_with_its_state_or_the_run_is_invalid() {
         "{}",
         deaf["warnings"]
     );
+}
+
+#[test]
+#[ignore = "requires Python; run by .ci/run"]
+fn a_load_test_with_an_invalid_step_is_invalid() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let arguments = "load -n 3 --state-size 4kB --max-rate 10";
+    let text = normalized_stdout(&mut with_store(dir.path(), "deaf", arguments), 3);
+    assert!(text.contains("incomplete-state") && text.contains("INVALID"), "{text}");
 }
 
 #[test]
@@ -64,6 +77,24 @@ fn a_restarted_node_must_recover_the_initial_keys() {
     let options = "--rate 0 --set fault=[{at='5s',kind='restart',nodes=[3],for='2s'}]";
     for (bug, lost_keys) in [("none", None), ("no-history", Some(40.0)), ("no-own", Some(8.0))] {
         assert_eq!(measure(bug, options)["metrics"]["lost-keys"].as_f64(), lost_keys, "{bug}");
+    }
+}
+
+#[test]
+#[ignore = "requires Python; run by .ci/run"]
+fn losing_keys_in_a_restart_fails_and_its_fix_passes() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let options = "-n 4 -d 10s --rate 2 --value-size 16B --state-size 1kB --threshold convergence-p99<=30s \
+        --set fault=[{at='5s',kind='restart',nodes=[3],for='2s'}] --overwrite";
+    for (measure, only) in [("run", "--only lost-keys"), ("load --max-rate 2", "")] {
+        for (bug, code) in [("no-history", 1), ("none", 0)] {
+            normalized_stdout(
+                &mut with_store(dir.path(), bug, &format!("{measure} {options} --out {bug}")),
+                code,
+            );
+        }
+        normalized_stdout(&mut raw_command(dir.path(), "diff no-history none --min-effect 1000%"), 0);
+        normalized_stdout(&mut raw_command(dir.path(), &format!("diff none no-history {only}")), 1);
     }
 }
 
@@ -99,6 +130,19 @@ fn cpu_and_memory_are_those_of_the_adapter() {
     assert!(
         normalized_stdout(&mut raw_command(dir.path(), "diff none heavy"), 1).contains("memory-per-node")
     );
+}
+
+/// `timeout` starts a process group of its own.
+#[test]
+#[ignore = "requires Python; run by .ci/run"]
+fn the_cpu_time_of_a_wrapper_includes_its_descendants() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    std::fs::write(dir.path().join("wrapper.sh"), "timeout 600 \"$@\"\nexit\n").expect("writable");
+    let arguments = "run --nodes 5 --duration 20s --runs 1 --quiet --out out";
+    normalized_stdout(&mut with_wrapped_store(dir.path(), "sh wrapper.sh ", "heavy", arguments), 0);
+
+    let metrics = &result(&dir.path().join("out"))["metrics"];
+    assert!((0.005..0.02).contains(&number(&metrics["cpu-per-node"])), "{metrics}");
 }
 
 #[test]

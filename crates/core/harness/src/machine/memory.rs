@@ -13,6 +13,9 @@ use super::{
 /// The memory that we assume is available if the system doesn't report it: half of a small laptop's.
 pub(super) const ASSUMED_AVAILABLE_BYTES: u64 = 4_000_000_000;
 
+/// The allocator reserves address space in blocks of this size, so the rest of a limit is of little use.
+const ARENA_BYTES: u64 = 128 << 20;
+
 /// The machine's current memory figures, or `None` if the system doesn't report them.
 pub(super) fn figures() -> Option<System> {
     let mut system = System::new();
@@ -41,7 +44,7 @@ fn tightest(machine_bytes: Option<u64>, headroom_bytes: u64) -> Option<u64> {
 fn address_space_headroom_bytes() -> Option<u64> {
     let limit_bytes = getrlimit(Resource::As).current?;
     let resident_kib = process_status().and_then(|status| status.vmrss).unwrap_or(0);
-    Some(limit_bytes.saturating_sub(resident_kib * 1_024))
+    Some(limit_bytes.saturating_sub(resident_kib * 1_024 + ARENA_BYTES))
 }
 
 /// The page cache is reclaimable, so it counts as free.

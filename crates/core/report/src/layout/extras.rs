@@ -1,7 +1,7 @@
 //! Rules for which metrics a summary shows in addition to bandwidth, convergence and detection.
 
 use rumormill_protocol::units;
-use rumormill_results::{Metric, Row, metric};
+use rumormill_results::{Conditions, Metric, Row, metric};
 
 /// When a metric is shown.
 #[derive(Clone, Copy)]
@@ -63,12 +63,7 @@ pub(super) fn extras(rows: &[&Row]) -> Vec<(Metric, [&'static str; 2])> {
         shown.extend(metric::NODE_COSTS.into_iter().zip([["CPU per", "node per s"], ["memory", "per node"]]));
     }
 
-    // A warm boot has a boot time too, but it says nothing about the protocol.
-    if rows
-        .iter()
-        .filter_map(|row| row.cluster())
-        .any(|cluster| cluster.settings.iter().any(|setting| setting == "cluster.boot=join"))
-    {
+    if rows.iter().filter_map(|row| row.cluster()).any(Conditions::boots_by_joining) {
         shown.push((metric::BOOT, ["all nodes", "joined"]));
     }
     shown

@@ -100,7 +100,9 @@ pub(crate) fn step_table(summary: &Summary, test: usize) -> Table {
     table.column(["CPU", "use"], steps.iter().map(|step| step.cpu_utilization.map(percent)));
 
     for (metric, heading) in extras(&rows) {
-        if [metric::UNDELIVERED, metric::SUPERSEDED].contains(&metric) {
+        if [metric::UNDELIVERED, metric::SUPERSEDED, metric::REJECTED_WRITES, metric::DIVERGED]
+            .contains(&metric)
+        {
             table.column(heading, rows.iter().map(|row| cell(row, metric)));
         }
     }

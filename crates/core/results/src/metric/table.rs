@@ -2,13 +2,14 @@
 
 use rumormill_protocol::Unit;
 
-use super::{AcrossSeeds, Basis, Better, Kind, Level, Metric, MetricGroup};
+use super::{AcrossSeeds, Basis, Better, Kind, Level, Metric, MetricGroup, RegressionRule, Statistic};
 
 /// Declares a constant for each row, and lists them in [`TABLE`].
 macro_rules! metrics {
     ($($group:ident, $basis:ident {$(
         #[doc = $description:literal]
-        $id:ident = $name:literal, $unit:ident, $kind:ident, $better:ident, $seeds:ident, $level:ident;
+        $id:ident = $name:literal, $unit:ident, $kind:ident, $better:ident, $seeds:ident, $level:ident
+            $(=> $($rule:ident $(at $statistic:ident)?),+)?;
     )+})+) => {
         $($(
             #[doc = $description]
@@ -22,6 +23,7 @@ macro_rules! metrics {
                 level: Level::$level,
                 group: MetricGroup::$group,
                 basis: Basis::$basis,
+                rules: &[$($((RegressionRule::$rule, &[$(Statistic::$statistic)?]),)+)?],
                 statistic: None,
                 message_type: None,
             }
@@ -35,12 +37,16 @@ macro_rules! metrics {
 
 // MetricGroup, Basis {
 //     /// Description
-//     CONSTANT = "name", Unit, Kind, Better, AcrossSeeds, Level;
+//     CONSTANT = "name", Unit, Kind, Better, AcrossSeeds, Level => RegressionRule at Statistic, ...;
 // }
+//
+// `diff` judges the rows that have a rule. Without `at`, the rule applies to the bare name. Most latencies are
+// judged by their means, because the medians jump in whole hops, and convergence also by its p99, because a slow
+// tail barely moves the mean.
 metrics! {
     Bandwidth, Bytes {
         /// Bandwidth (sent per node)
-        BANDWIDTH = "bandwidth", Rate, Distribution, Lower, Merged, Main;
+        BANDWIDTH = "bandwidth", Rate, Distribution, Lower, Merged, Main => Shift;
         /// Fault-free bandwidth, mean
         BANDWIDTH_FAULT_FREE = "bandwidth-fault-free", Rate, Scalar, Lower, Mean, Detail;
         /// TCP bandwidth (the rest is UDP)
@@ -95,15 +101,16 @@ metrics! {
         /// Time to reach 99% of nodes
         CONVERGENCE_99 = "convergence-99", Seconds, Distribution, Lower, Merged, Listed;
         /// Convergence latency
-        CONVERGENCE = "convergence", Seconds, Distribution, Lower, Merged, Main;
+        CONVERGENCE = "convergence", Seconds, Distribution, Lower, Merged, Main
+            => Shift at Mean, TTest at P99;
         /// Undelivered writes
-        UNDELIVERED = "undelivered", Count, Scalar, Lower, Sum, Main;
+        UNDELIVERED = "undelivered", Count, Scalar, Lower, Sum, Main => Safety;
         /// Deliveries missed by new nodes
         UNDELIVERED_NEW = "undelivered-new", Count, Scalar, Lower, Sum, Listed;
         /// Deliveries later lost
-        DISAPPEARED = "disappeared", Count, Scalar, Lower, Sum, Listed;
+        DISAPPEARED = "disappeared", Count, Scalar, Lower, Sum, Listed => Safety;
         /// Rejected writes
-        REJECTED_WRITES = "rejected-writes", Count, Scalar, Lower, Sum, Listed;
+        REJECTED_WRITES = "rejected-writes", Count, Scalar, Lower, Sum, Listed => TTest;
         /// Unissued writes
         UNISSUED_WRITES = "unissued-writes", Count, Scalar, Lower, Sum, Listed;
     }
@@ -139,17 +146,17 @@ metrics! {
         /// Time to first detection
         FIRST_DEAD = "first-dead", Seconds, Distribution, Lower, Merged, Listed;
         /// Detection latency
-        DETECTION = "detection", Seconds, Distribution, Lower, Merged, Main;
+        DETECTION = "detection", Seconds, Distribution, Lower, Merged, Main => Shift at Mean;
         /// Detection latency per observer
         DETECTION_PER_OBSERVER = "detection-per-observer", Seconds, Distribution, Lower, Merged, Listed;
         /// Undetected crashes
-        UNDETECTED = "undetected", Count, Scalar, Lower, Sum, Main;
+        UNDETECTED = "undetected", Count, Scalar, Lower, Sum, Main => TTest;
         /// Partition detection, all views
         PARTITION = "partition", Seconds, Scalar, Lower, Max, Listed;
         /// False suspicions
         FALSE_SUSPICIONS = "false-suspicions", Count, Scalar, Lower, Sum, Listed;
         /// False positives (live nodes declared dead)
-        FALSE_POSITIVES = "false-positives", Count, Scalar, Lower, Sum, Main;
+        FALSE_POSITIVES = "false-positives", Count, Scalar, Lower, Sum, Main => TTest;
         /// False positives with multiple observers
         FALSE_POSITIVES_MULTI_OBSERVER = "false-positives-multi-observer", Count, Scalar, Lower, Sum, Listed;
         /// False positives about healthy nodes, per observer
@@ -157,21 +164,21 @@ metrics! {
         /// False positives between healthy nodes
         FALSE_POSITIVES_BOTH_HEALTHY = "false-positives-both-healthy", Count, Scalar, Lower, Sum, Detail;
         /// Membership recovery time
-        RECOVERY = "recovery", Seconds, Scalar, Lower, Max, Main;
+        RECOVERY = "recovery", Seconds, Scalar, Lower, Max, Main => TTest;
     }
 
     CatchUp, Times {
         /// Catch-up time
-        CATCH_UP = "catch-up", Seconds, Distribution, Lower, Mean, Main;
+        CATCH_UP = "catch-up", Seconds, Distribution, Lower, Mean, Main => TTest;
         /// Catch-up traffic per node
-        CATCH_UP_BYTES = "catch-up-bytes", Bytes, Distribution, Lower, Mean, Main;
+        CATCH_UP_BYTES = "catch-up-bytes", Bytes, Distribution, Lower, Mean, Main => TTest;
     }
 
     Churn, Times {
         /// Perceived restart downtime
         RESTART_MISSING = "restart-missing", Seconds, Distribution, Neither, Mean, Listed;
         /// Join propagation latency
-        JOIN_PROPAGATION = "join-propagation", Seconds, Distribution, Lower, Mean, Main;
+        JOIN_PROPAGATION = "join-propagation", Seconds, Distribution, Lower, Mean, Main => Shift;
         /// Member discovery time after a join
         JOIN_DISCOVERY = "join-discovery", Seconds, Distribution, Lower, Mean, Listed;
         /// Leave propagation latency
@@ -180,9 +187,9 @@ metrics! {
 
     Consistency, Times {
         /// Diverged nodes
-        DIVERGED = "diverged", Count, Scalar, Lower, Sum, Main;
+        DIVERGED = "diverged", Count, Scalar, Lower, Sum, Main => Safety;
         /// Lost keys
-        LOST_KEYS = "lost-keys", Count, Scalar, Lower, Sum, Main;
+        LOST_KEYS = "lost-keys", Count, Scalar, Lower, Sum, Main => Safety;
     }
 
     Election, Times {
@@ -193,7 +200,7 @@ metrics! {
         /// Time without a leader
         LEADERLESS = "leaderless", Seconds, Scalar, Lower, Mean, Listed;
         /// Time with multiple leaders
-        TWO_LEADERS = "two-leaders", Seconds, Scalar, Lower, Mean, Listed;
+        TWO_LEADERS = "two-leaders", Seconds, Scalar, Lower, Mean, Listed => Safety;
     }
 
     Consensus, Times {
@@ -204,7 +211,7 @@ metrics! {
         /// Decision latency (all nodes)
         DECISION = "decision", Seconds, Distribution, Lower, Mean, Listed;
         /// Slots with conflicting decisions
-        CONFLICTING_DECISIONS = "conflicting-decisions", Count, Scalar, Lower, Sum, Detail;
+        CONFLICTING_DECISIONS = "conflicting-decisions", Count, Scalar, Lower, Sum, Listed => Safety;
     }
 
     Conflicts, Times {
@@ -227,7 +234,7 @@ metrics! {
 
     Boot, Times {
         /// Boot time
-        BOOT = "boot", Seconds, Scalar, Lower, Max, Main;
+        BOOT = "boot", Seconds, Scalar, Lower, Max, Main => Shift;
         /// Boot traffic per node
         BOOT_BYTES = "boot-bytes", Bytes, Scalar, Lower, Mean, Detail;
     }
@@ -243,9 +250,9 @@ metrics! {
 
     Machine, Facts {
         /// CPU time per node per second
-        CPU_PER_NODE = "cpu-per-node", Seconds, Scalar, Lower, Mean, Listed;
+        CPU_PER_NODE = "cpu-per-node", Seconds, Scalar, Lower, Mean, Listed => Cost;
         /// Resident memory per node
-        MEMORY_PER_NODE = "memory-per-node", Bytes, Scalar, Lower, Mean, Listed;
+        MEMORY_PER_NODE = "memory-per-node", Bytes, Scalar, Lower, Mean, Listed => Cost;
         /// Scheduler lag
         LAG = "lag", Seconds, Distribution, Lower, Merged, Detail;
         /// CPU time of the harness

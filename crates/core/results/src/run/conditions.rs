@@ -157,6 +157,12 @@ impl TraceStats {
 }
 
 impl Conditions {
+    /// Whether the nodes joined through seed nodes. A warm boot has a boot time too, but it says nothing about
+    /// the protocol.
+    pub fn boots_by_joining(&self) -> bool {
+        self.settings.iter().any(|setting| setting == "cluster.boot=join")
+    }
+
     /// Describes a run that has yet to happen.
     pub fn planned(scenario: &Scenario) -> Self {
         let Scenario { cluster, workload, phases, plan, .. } = scenario;

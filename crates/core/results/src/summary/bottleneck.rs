@@ -18,7 +18,7 @@ pub enum Bottleneck {
     Protocol,
     /// A threshold on something other than latency.
     Threshold,
-    /// The machine that runs the real nodes. The cluster itself may sustain more.
+    /// The machine that runs the nodes. The cluster itself may sustain more.
     Machine,
     /// The load generator. The cluster itself may sustain more.
     Generator,
@@ -80,6 +80,11 @@ pub enum LimitCause {
         /// The p99 scheduler lag, in microseconds.
         lag_us: u64,
     },
+    /// A step at a higher rate wouldn't fit in this machine's memory.
+    Memory {
+        /// The memory that a step could use.
+        usable_bytes: f64,
+    },
     /// The generator fell behind.
     Generator {
         /// The number of writes that were issued late or dropped.
@@ -108,7 +113,7 @@ impl LimitCause {
             Self::Protocol => Bottleneck::Protocol,
             Self::Threshold => Bottleneck::Threshold,
             Self::Superseded => Bottleneck::None,
-            Self::Machine { .. } => Bottleneck::Machine,
+            Self::Machine { .. } | Self::Memory { .. } => Bottleneck::Machine,
             Self::Generator { .. } => Bottleneck::Generator,
             Self::Coordinator { .. } => Bottleneck::Coordinator,
             Self::Invalidated { .. } | Self::Unknown => Bottleneck::Unknown,
@@ -134,6 +139,13 @@ impl fmt::Display for LimitCause {
                 busy_fraction * 100.0,
                 units::duration_us(*lag_us)
             ),
+            Self::Memory { usable_bytes } => {
+                write!(
+                    out,
+                    "this machine (a higher rate may not fit in {} of memory)",
+                    units::bytes(*usable_bytes)
+                )
+            }
             Self::Generator { late_writes } => {
                 write!(out, "load generator ({} late writes)", units::count(*late_writes))
             }

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::aggregate::{MergedHistograms, aggregate};
 use crate::{
     CheapestPassing, Difference, Headline, Histograms, Invocation, Metric, Metrics, Point, Problem,
-    RatioMetric, Report, Row, Run, RunEntry, Status, Summary, Threshold, Verdict, is_sync_behind, mean,
-    merge_warnings, metric, warning::SEVERE_ERROR,
+    RatioMetric, Report, Row, Run, RunEntry, Setup, Status, Summary, Threshold, Verdict, is_sync_behind,
+    mean, merge_warnings, metric, warning::SEVERE_ERROR,
 };
 
 /// The variants that ratios refer to.
@@ -124,6 +124,7 @@ impl SummaryBuilder {
         row.not_checked = row.not_checked.or(run.details.not_checked);
         if is_first || row.conditions.is_none() {
             row.conditions = Some(run.conditions.clone());
+            row.setup = Some(Setup::new(run));
         }
         if is_first {
             row.stages.clone_from(&run.details.stages);

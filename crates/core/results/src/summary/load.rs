@@ -13,7 +13,7 @@ pub struct LoadResult {
     pub variant: String,
     /// The values of the swept parameters.
     pub point: Point,
-    /// `INVALID` if the test ended early, and otherwise the outcome of its thresholds.
+    /// `INVALID` if the test ended early or at an invalid step, and otherwise the outcome of its thresholds.
     pub status: Status,
     /// The rate that leaves a safety margin, or 0 if no rate passed.
     pub sustained: f64,
@@ -39,6 +39,7 @@ pub struct LoadResult {
     /// The index in `rows` of the last step at the reported rate: the sustained one, or the lowest if none passed.
     pub row: Option<usize>,
     /// The error counts that were measured, summed over the passing steps, or over the reported ones if none passed.
+    /// Times are rounded up to whole seconds.
     pub errors: BTreeMap<String, u64>,
     /// The writes of those steps.
     pub writes: u64,
@@ -46,7 +47,7 @@ pub struct LoadResult {
     pub warnings: Vec<String>,
     /// The user's thresholds that a step had to meet.
     pub step_thresholds: BTreeSet<String>,
-    /// The settings that differ from the defaults and affect the rate.
+    /// The [`public_settings`](crate::Origin::public_settings), apart from those that the search replaces.
     pub changed_settings: Vec<String>,
 }
 
@@ -98,9 +99,11 @@ pub enum StepPurpose {
 }
 
 impl LoadResult {
-    /// The metrics that can appear in `errors`.
-    pub const ERRORS: [Metric; 4] =
-        [metric::UNDELIVERED, metric::LOST_KEYS, metric::DIVERGED, metric::FALSE_POSITIVES];
+    /// Whether a metric can appear in `errors`.
+    pub fn is_error(metric: Metric) -> bool {
+        metric.regression_rule() == Some(metric::RegressionRule::Safety)
+            || [metric::REJECTED_WRITES, metric::FALSE_POSITIVES].contains(&metric)
+    }
 
     /// The name by which warnings and thresholds refer to the test.
     pub fn name(&self) -> String {

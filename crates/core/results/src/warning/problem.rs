@@ -91,6 +91,8 @@ pub enum Problem {
     ReplacedSeeds { seeds: u64 },
     /// Events had not reached all nodes when the run ended.
     NotConverged(MissingEvents),
+    /// This many nodes hold other data than the rest, or received a value with a wrong checksum.
+    Diverged { nodes: u64 },
 
     // Agreement.
     /// The nodes had no leader in the whole measured phase.
@@ -237,6 +239,7 @@ impl Problem {
             Self::ShortProbeTimeout { .. } => "short-probe-timeout",
             Self::ReplacedSeeds { .. } => "replaced-seeds",
             Self::NotConverged(_) => "not-converged",
+            Self::Diverged { .. } => "diverged",
             Self::NoLeader(_) => "no-leader",
             Self::TwoLeaders { .. } => "two-leaders",
             Self::ConflictingDecisions { .. } => "conflicting-decisions",

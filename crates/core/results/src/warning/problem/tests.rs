@@ -50,6 +50,7 @@ fn examples() -> Vec<Problem> {
         ColdDetector { age_us: 10_000_000, needed_us: 60_000_000, is_assumed: true },
         ReplacedSeeds { seeds: 3 },
         NotConverged(MissingEvents { writes: 12, failures: 1, ..MissingEvents::default() }),
+        Diverged { nodes: 2 },
         NoLeader(NoLeaderReason::NoMajority { up: 2, members: 5 }),
         TwoLeaders {
             time_us: 9_000_000,

@@ -180,6 +180,9 @@ impl fmt::Display for Problem {
                 "There was no leader during the measured phase, because an election needs a majority and \
                  only {} of {} members were up.",
                 count(*up), count(*members)),
+            Self::Diverged { nodes } => write!(out,
+                "{} ended up with wrong or missing data. To fail such a run, add --threshold 'diverged <= 0'.",
+                pluralize(*nodes, "node", "nodes")),
             Self::TwoLeaders { time_us, cause } => write!(out,
                 "There was more than one leader for a total of {}. {}",
                 duration_us(*time_us), causes_of_split(*cause)),
