@@ -6,7 +6,7 @@ from .common import LEAGUE, LeagueError
 
 SEEDS = 3
 LOAD_TEST = "sustained"
-# The p99 already limits undelivered writes to 1%. Without the second threshold, a single one would fail a step.
+# The p99 already limits undelivered writes to 1%. Without the second threshold, one would fail a step.
 LOAD_THRESHOLDS = ["convergence-p99 <= 5s", "undelivered <= 1000000"]
 
 # The unit in which each metric is saved, by its name in `rumormill keys metrics`.

@@ -129,10 +129,15 @@ fn judge(result: &mut LoadResult, test: &VariantTest<'_>, summary: &mut Summary)
             _ => row.and_then(|row| row.metrics.get(metric)),
         };
         let passed = value.is_some_and(|value| threshold.accepts(value.number, value.is_lower_bound));
-        let check = Check {
+        let mut check = Check {
             insufficient_sample_count: row.and_then(|row| row.samples.too_few_for(metric)),
             ..Check::new(result.name(), passed, value, metric.unit)
         };
+        if let Some(row) = row
+            && result.step_thresholds.contains(&threshold.to_string())
+        {
+            check = check.require_all_samples(threshold, &row.metrics, test.step_thresholds.iter());
+        }
         ThresholdResult::new(threshold, vec![check])
     };
 

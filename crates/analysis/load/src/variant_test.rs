@@ -174,7 +174,8 @@ impl<'a> VariantTest<'a> {
         failures
     }
 
-    /// Real time, faults and churn limit the length of a step, so a lower rate may merely hide the losses of a higher one.
+    /// Real time, faults and churn limit the length of a step, so a lower rate may merely hide the losses of a
+    /// higher one.
     fn check_sample_size(&self, trial: &Trial) -> Option<StepFailure> {
         let writes = (trial.step.rate * trial.scenario.phases.measure.as_secs_f64()).round();
         if writes >= CONCLUSIVE_WRITES {

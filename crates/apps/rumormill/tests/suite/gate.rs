@@ -275,7 +275,8 @@ fn another_latency_between_zones_is_not_comparable() {
     for measure in ["run --runs 1", "load --max-rate 10"] {
         for ms in ["10", "80"] {
             fs::write(dir.join("zones.csv"), matrix.replace('X', ms)).expect("writable");
-            let options = "--on sim --fidelity message -n 5 --value-size 16B --state-size 1kB --set network.matrix=zones.csv";
+            let options = "--on sim --fidelity message -n 5 --value-size 16B --state-size 1kB \
+                --set network.matrix=zones.csv";
             run(dir, &format!("{measure} {options} --out {ms}"), 0);
         }
         assert!(normalized_stdout(&mut command(dir, "diff 10 80"), 4).contains("network.between"));

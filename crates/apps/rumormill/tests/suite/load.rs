@@ -227,7 +227,8 @@ fn steps_with_faults_are_equally_long_at_any_rate() {
 #[ignore = "slow: simulates gigabytes of writes"]
 fn a_lack_of_memory_ends_the_search_with_a_lower_bound() {
     let dir = dir();
-    let script = r#"ulimit -v 488000 && exec "$0" load --on sim -n 3 --set network.rate=10gbit --value-size 30kB --json"#;
+    let script = "ulimit -v 488000 && \
+        exec \"$0\" load --on sim -n 3 --set network.rate=10gbit --value-size 30kB --json";
     let mut shell = crate::process::clean_command("sh");
     shell.current_dir(dir.path()).args(["-c", script, crate::support::binary()]);
 
@@ -405,8 +406,8 @@ fn a_threshold_on_the_rate_sets_the_exit_code_and_diff_finds_a_lower_rate() {
 
     // The server sends every write, so its link saturates sooner.
     load(dir.path(), &format!("{TINY} --protocol central"), 0);
-    assert_eq!(diff(""), Some(1));
-    assert_eq!(diff("--threshold sustained>=0"), Some(0));
+    assert_eq!(diff("--threshold convergence-limit<=1m"), Some(1));
+    assert_eq!(diff("--threshold convergence-limit<=1m --threshold sustained>=0"), Some(0));
 
     load(dir.path(), &format!("{TINY} --set workload.write_bytes=2000"), 0);
     assert_eq!(diff(""), Some(4));
