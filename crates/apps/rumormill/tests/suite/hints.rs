@@ -25,7 +25,9 @@ fn shared_hints_suggest_an_accepted_option_or_name_another_command() {
         let accepted: Vec<_> = declarations.flat_map(options).collect();
 
         let message = error_message(&output(dir.path(), line));
-        for hint in message.lines().skip(1).filter(|hint| !hint.contains("`run")) {
+        for hint in
+            message.lines().skip(1).filter(|hint| !hint.contains("`run") && !hint.contains("`rumormill run"))
+        {
             for option in options(hint) {
                 assert!(accepted.contains(&option), "`{command}` has no `{option}`: {message}");
             }
