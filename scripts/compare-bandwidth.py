@@ -29,7 +29,7 @@ def bandwidths(directory):
     summary = json.loads((directory / "summary.json").read_text(encoding="utf-8"))
     if any(run["verdict"] != "valid" for run in summary["runs"]):
         sys.exit(f"error: {directory} is not valid\nhint: `rumormill report {directory}` shows why")
-    return {row["variant"]: row["metrics"]["bandwidth"] for row in summary["rows"]}
+    return {row["variant"]: row["metrics"]["bandwidth-mean"] for row in summary["rows"]}
 
 
 if __name__ == "__main__":

@@ -29,7 +29,7 @@ def parts(row):
         sum(row["metrics"].get(f"bandwidth-for-{kind}", 0) for kind in kinds)
         for kinds in (["full-state", "delta"], ["digest", "announce", "pull"])
     )
-    return [values, versions, row["metrics"]["bandwidth"] - values - versions]
+    return [values, versions, row["metrics"]["bandwidth-mean"] - values - versions]
 
 
 def measured(workload, steps):
@@ -64,7 +64,7 @@ def zstd_savings():
 def patches_with_deletes():
     sent = {}
     for row in summary_rows("optimizations/deletes"):
-        sent.setdefault(row["point"]["workload.delete_fraction"], []).append(row["metrics"]["bandwidth"])
+        sent.setdefault(row["point"]["workload.delete_fraction"], []).append(row["metrics"]["bandwidth-mean"])
     rows = [versus(f"{fraction:.0%}", bandwidth, *pair) for fraction, pair in sent.items()]
     return table(["Deletes", "Whole values", "Patches", "Difference"], rows)
 

@@ -103,13 +103,13 @@ sizes() {
     local nodes=10,100,1k,10k
     [[ -z $quick ]] || nodes=10,20
     run compare --on sim --nodes "$nodes" --rate 10,1/min/node \
-        --set phases.crash_rounds=0
+        --set phases.crash_round=false
     save summary.json scenario.toml
 }
 
 rates() {
     run compare --on sim --sync full,delta,delta-tree --state-size 1024B,128B --rate 1,10,100,1k ${quick:+--nodes 10} \
-        --set phases.crash_rounds=0
+        --set phases.crash_round=false
     save summary.json scenario.toml
 }
 
@@ -122,13 +122,13 @@ compression() {
     local nodes=1k
     [[ -z $quick ]] || nodes=20
     run compare --on sim --nodes "$nodes" --sync full,digest,delta --set node.compression=zstd,none \
-        --set phases.crash_rounds=0
+        --set phases.crash_round=false
     save summary.json scenario.toml
 }
 
 optimizations() {
     local home=$directory changes=(--value-size 1kB --change 5%)
-    local common=(compare --on sim --runs 1 ${quick:+--nodes 10} --set phases.crash_rounds=0 --set 'node.patches=false,true')
+    local common=(compare --on sim --runs 1 ${quick:+--nodes 10} --set phases.crash_round=false --set 'node.patches=false,true')
 
     run "${common[@]}" --set node.compression=none,zstd,dictionary
     directory=$home/default save summary.json scenario.toml
@@ -140,7 +140,7 @@ optimizations() {
 
 strategies() {
     local home=$directory nodes=10,100,1k,10k
-    local common=(compare --on sim --sync 'digest,delta,merkle,iblt' --runs 1 --set phases.crash_rounds=0)
+    local common=(compare --on sim --sync 'digest,delta,merkle,iblt' --runs 1 --set phases.crash_round=false)
     [[ -z $quick ]] || nodes=10,20
 
     run "${common[@]}" --nodes "$nodes"
@@ -159,7 +159,7 @@ node_cost() {
 
 intervals() {
     run compare --on sim --sync full,delta,delta-push --set node.sync_interval=500ms,1s,2s ${quick:+--nodes 10} \
-        --set phases.crash_rounds=0
+        --set phases.crash_round=false
     save summary.json scenario.toml
 }
 
@@ -207,7 +207,7 @@ real_10000_per_node() {
 hosts_10000() {
     local nodes=10000
     [[ -z $quick ]] || nodes=20
-    hosts_versus sim run --preset idle --nodes "$nodes" --duration 30s
+    hosts_versus sim run --preset idle --sync delta-tree --nodes "$nodes" --duration 30s
 }
 
 # With more nodes, the crashes saturate two 2 GHz cores.

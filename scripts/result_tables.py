@@ -70,10 +70,10 @@ def versus(label, show, reference, value):
 
 
 METRICS = {
-    "bandwidth": ("Bandwidth per node", bandwidth),
+    "bandwidth-mean": ("Bandwidth per node", bandwidth),
     "packets": ("Packets per node per second", significant),
-    "convergence": ("Median convergence latency", duration),
-    "detection": ("Median detection latency", duration),
+    "convergence-p50": ("Median convergence latency", duration),
+    "detection-p50": ("Median detection latency", duration),
 }
 VERSUS_HEAD = ["Metric", "Real", "Simulated", "Difference"]
 
@@ -92,7 +92,7 @@ def ratios():
     for row in summary_rows("rates"):
         workload = row["conditions"]["workload"]
         key = workload["writes_per_second"], workload["state_bytes_per_node"], row["variant"]
-        sent[key] = row["metrics"]["bandwidth"]
+        sent[key] = row["metrics"]["bandwidth-mean"]
 
     rates = sorted({rate for rate, _, _ in sent})
     states = sorted({state for _, state, _ in sent}, reverse=True)
@@ -136,7 +136,7 @@ def sizes(metric, rate):
 
 def tree_across_regions():
     [row] = [row for row in summary_rows("regions") if row["variant"] == "delta-tree"]
-    return duration(row["metrics"]["convergence"])
+    return duration(row["metrics"]["convergence-p50"])
 
 
 def intervals():
@@ -144,8 +144,8 @@ def intervals():
         [
             f"`{row['variant']}`",
             f"`{row['point']['node.sync_interval']}`",
-            bandwidth(row["metrics"]["bandwidth"]),
-            duration(row["metrics"]["convergence"]),
+            bandwidth(row["metrics"]["bandwidth-mean"]),
+            duration(row["metrics"]["convergence-p50"]),
         ]
         for row in summary_rows("intervals")
     ]
@@ -156,7 +156,7 @@ def detection():
     rows = [
         [
             f"{row['point']['network.loss']:.0%}",
-            *(duration(row["metrics"][name]) for name in ("first-suspect", "detection")),
+            *(duration(row["metrics"][name]) for name in ("first-suspect-p50", "detection-p50")),
             *(f"{row['metrics'][name]:.0f}" for name in ("undetected", "false-positives")),
         ]
         for row in summary_rows("detection")
@@ -175,7 +175,7 @@ def epidemics():
 
 def papers():
     """One row for each line of thresholds in scenarios/papers that ends with `# published: VALUE`."""
-    formats = {"bandwidth": bandwidth, "convergence": duration, "reliability": "{:.1%}".format}
+    formats = {"bandwidth-mean": bandwidth, "convergence-p50": duration, "reliability": "{:.1%}".format}
     rows = []
     for file in sorted((SAVED.parent / "scenarios/papers").glob("*.toml")):
         summary = read_valid(f"papers/{file.stem}")
@@ -187,7 +187,7 @@ def papers():
                 raise ValueError(f"bench-results/papers/{file.stem} was measured with other thresholds")
 
             metric = thresholds[0].split()[0]
-            show = formats.get(metric.removesuffix("-max"), significant)
+            show = formats.get(metric, significant)
             measured = ", ".join(show(row["metrics"][metric]) for row in summary["rows"])
             accepted = ", ".join(f"`{threshold.partition(' ')[2]}`" for threshold in thresholds)
             rows.append([f"[{file.stem}](#{file.stem})", f"`{metric}`", published, measured, accepted])
@@ -230,7 +230,7 @@ def hosts():
         for reference, row in zip(summary_rows(f"{result}/{backend}"), summary_rows(f"{result}/hosts")):
             label = f"{row['conditions']['nodes']:,} nodes, `{row['variant']}`, vs. {name}"
             rows.append(
-                versus(label, bandwidth, reference["metrics"]["bandwidth"], row["metrics"]["bandwidth"])
+                versus(label, bandwidth, reference["metrics"]["bandwidth-mean"], row["metrics"]["bandwidth-mean"])
             )
     return table(["Bandwidth per node", "Reference", "Four hosts", "Difference"], rows)
 
@@ -366,9 +366,9 @@ def strategies():
         [
             f"`{row['variant']}`",
             round_trips[row["variant"]],
-            duration(row["metrics"]["delivery"]),
-            size(row["metrics"]["catch-up-bytes"]),
-            duration(row["metrics"]["catch-up"]),
+            duration(row["metrics"]["delivery-p50"]),
+            size(row["metrics"]["catch-up-bytes-p50"]),
+            duration(row["metrics"]["catch-up-p50"]),
         ]
         for row in summary_rows("strategies/outage")
     ]

@@ -52,7 +52,7 @@ class Outcome:
     def bandwidth(self, version):
         """The mean over the repetitions of a version, in B/s."""
         variants = results.runs(pathlib.Path(self.outputs["out"], version))
-        return statistics.mean(variant["metrics"]["bandwidth"] for variant in variants)
+        return statistics.mean(variant["metrics"]["bandwidth-mean"] for variant in variants)
 
 
 def main(names):
@@ -154,7 +154,7 @@ def passes(what, outcome):
 
 def fails(what, outcome):
     is_named = any(
-        BANDWIDTH in line and "WORSE" in line or "bandwidth" in line and "✗" in line
+        BANDWIDTH in line and "WORSE" in line or "bandwidth-mean" in line and "✗" in line
         for line in outcome.summary.splitlines()
     )
     assert outcome.code == 1 and outcome.status() == "FAIL" and is_named, (

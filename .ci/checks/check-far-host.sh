@@ -21,7 +21,7 @@ sleep 2
 
 # Each node sends directly to all others, so two thirds of the deliveries avoid the distant host.
 # A busy machine may invalidate the run for other reasons.
-"$1" run --hosts "$HOSTS" --ssh-config "$SSH_CONFIG" --nodes 6 --duration 5s --set phases.crash_rounds=0 \
+"$1" run --hosts "$HOSTS" --ssh-config "$SSH_CONFIG" --nodes 6 --duration 5s --set phases.crash_round=false \
     --sync delta-push --set node.fanout=5 --set node.sync_interval=10ms --set workload.round_robin=true \
     --quiet --out "$HOSTS_STATE/result" >/dev/null || (($? == 3))
 

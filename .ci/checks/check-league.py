@@ -20,7 +20,7 @@ LOAD_TEST = pathlib.Path("scenarios", "sustained.toml")
 
 # An edit is (file, old string, new string), where `None` deletes the file.
 OTHER_HASH = (RESULTS, '"event_hash": "', '"event_hash": "0')
-OTHER_METRIC = (RESULTS, '"bandwidth": ', '"bandwidth": 1')
+OTHER_METRIC = (RESULTS, '"bandwidth-mean": ', '"bandwidth-mean": 1')
 INEXACT = (ENTRY, "notes =", "repeats_exactly = false\nnotes =")
 NO_RESULTS = (RESULTS, "", None)
 SMALL_LOAD_TEST = [

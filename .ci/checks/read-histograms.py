@@ -48,7 +48,7 @@ def summary_of(run: dict, name: str) -> dict:
     scale = 1 if name == "bandwidth" else 1e6
     metrics = run["metrics"]
     summary = {
-        key: round(metrics.get(f"{name}-{key}", metrics[name]) * scale) for key in [*PERCENTILES, "mean"]
+        key: round(metrics[f"{name}-{key}"] * scale) for key in [*PERCENTILES, "mean"]
     }
     return summary | {"count": run["samples"][name]["observed"]}
 

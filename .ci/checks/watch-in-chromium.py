@@ -36,9 +36,9 @@ SAMPLES = f"JSON.parse(document.querySelector('{TIMELINE} metadata').textContent
 
 # The column of summary.csv behind each card.
 CARDS = {
-    "bandwidth sent per node": "bandwidth",
-    "convergence p50": "convergence",
-    "detection p50": "detection",
+    "bandwidth sent per node": "bandwidth-mean",
+    "convergence p50": "convergence-p50",
+    "detection p50": "detection-p50",
 }
 UNITS = {"": 1, "B/s": 1, "kB/s": 1e3, "s": 1, "ms": 1e-3, "µs": 1e-6}
 
@@ -141,7 +141,7 @@ def check_hostile_result(browser: Browser, program: str, out: pathlib.Path) -> N
     name = f"</title></metadata></svg></script>{HOSTILE}"
     for file in [out / "summary.json", *out.glob("*/result.json")]:
         text = file.read_text(encoding="utf-8")
-        file.write_text(re.sub('"(watched|delta-tree)"', json.dumps(name), text), encoding="utf-8")
+        file.write_text(re.sub('"(watched|delta)"', json.dumps(name), text), encoding="utf-8")
     (out / "report.html").unlink()
     subprocess.run([program, "report", out], check=True, stdout=subprocess.DEVNULL)
 

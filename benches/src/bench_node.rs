@@ -2,7 +2,7 @@
 
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
-use rumormill_node::{Body, Compression, Config, Hello, IdEncoding, Message, Node};
+use rumormill_node::{Body, Compression, Config, Hello, IdEncoding, Message, Node, SyncStrategy};
 use rumormill_protocol::{
     Command, ConnectionEvent, Entry, Event, NodeId, Output, Protocol, StartParams, Time, WarmBoot, Wire,
 };
@@ -38,7 +38,7 @@ impl BenchNode {
     /// `rotate_every`.
     pub(crate) fn warm(members: u32, rotate_every: Duration) -> Self {
         let entries: Vec<Entry> = (0..members).map(|writer| random_entry(writer, 1)).collect();
-        Self::start(Config { rotate_every, ..Config::default() }, members, entries)
+        Self::start(Config { rotate_every, ..Config::from(SyncStrategy::DELTA_TREE) }, members, entries)
     }
 
     /// Like [`warm`](Self::warm) with JSON values, but the node also pays for encoding what it sends, and for

@@ -11,7 +11,7 @@ use rumormill_net::{
     tls::real::{Authority, identify},
     transport,
 };
-use rumormill_node::{Config, Node, NodeSettings};
+use rumormill_node::{Config, Node, SyncStrategy};
 use rumormill_protocol::{Command, Entry, Event, NodeId, PoolConfig, Time, WarmBoot, make_nodes};
 
 use crate::messages::{contact, random_entry};
@@ -37,7 +37,7 @@ impl Default for PairTemplate {
 
         let quic = QuicTemplate {
             seed: 1,
-            make: make_nodes::<Node>(Arc::new(Config::from(&NodeSettings::default()))),
+            make: make_nodes::<Node>(Arc::new(Config::from(SyncStrategy::DELTA_TREE))),
             transport: transport(IDLE_TIMEOUT, links.ack_delay),
             links,
             epoch: Instant::now(),

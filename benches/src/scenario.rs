@@ -1,22 +1,29 @@
 //! Scenario construction for benchmarks.
 
 use rumormill_harness::Registry;
-use rumormill_scenario::Scenario;
+use rumormill_scenario::{RUMORMILL, Scenario};
 
 /// Our own node and the models of other libraries.
 pub fn registry() -> Registry {
     Registry::new([rumormill_node::all(), rumormill_models::all()])
 }
 
-/// Builds a preset without latency, and with overrides such as `cluster.nodes=100`.
+/// Builds a preset without latency, and with overrides such as `cluster.nodes=100`. Unless they say
+/// otherwise, our node runs `delta-tree`, and the `crash` preset crashes only 1% of the nodes.
 ///
 /// # Panics
 /// Panics if the scenario is invalid.
 pub fn scenario(preset: &str, settings: &[&str]) -> Scenario {
     let mut builder = registry().builder();
     builder.apply_preset(preset).expect("the preset exists");
+    if preset == "crash" {
+        builder.set("fault.nodes=1%").expect("the preset has one fault");
+    }
     for setting in ["clock=real"].iter().chain(settings) {
         builder.set(setting).expect("the setting exists");
+    }
+    if builder.protocol_names() == [RUMORMILL] {
+        builder.set_defaults(&["node.sync=delta-tree"]).expect("the strategy exists");
     }
     builder.finish().expect("the scenario is valid")
 }

@@ -13,21 +13,21 @@ from .entries import DEFAULT
 
 # Each plot's scenario, x metric, y metric and title.
 PLOTS = {
-    "crash": ("crash", "bandwidth", "detection", "Detection latency vs. idle bandwidth"),
+    "crash": ("crash", "bandwidth-mean", "detection-p50", "Detection latency vs. idle bandwidth"),
     "pauses-several": (
         "pauses",
         "false-positives-multi-observer",
-        "detection",
+        "detection-p50",
         "Detection latency vs. false positives shared by several nodes",
     ),
     "pauses": (
         "pauses",
         "false-positives",
-        "detection",
+        "detection-p50",
         "All false positives, including brief ones at a node that resumes from a pause",
     ),
     **{
-        name: (name, "bandwidth", "convergence", f"Convergence latency vs. bandwidth: {name}")
+        name: (name, "bandwidth-mean", "convergence-p50", f"Convergence latency vs. bandwidth: {name}")
         for name in scenarios.WORKLOADS
     },
 }
@@ -86,7 +86,7 @@ def summary(scenario, entries):
         if name in scenarios.ALL[scenario]
     ]
     return {
-        "schema_version": 4,
+        "schema_version": 5,
         "scenario": scenario,
         "thresholds": thresholds,
         "warnings": warnings,

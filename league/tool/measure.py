@@ -116,7 +116,7 @@ def read_runs(point, directory):
         metrics = {
             name: to_saved_unit(name, run["metrics"][name]) for name in names if name in run["metrics"]
         }
-        for name in {"detection", "convergence"}.intersection(names) - metrics.keys():
+        for name in {"detection-p50", "convergence-p50"}.intersection(names) - metrics.keys():
             raise LeagueError(f"{point}: the run has no {name}")
         yield {
             "loss": float(run["point"].get("network.loss", 0)),

@@ -12,14 +12,14 @@ LOAD_THRESHOLDS = ["convergence-p99 <= 5s", "undelivered <= 1000000"]
 # The unit in which each metric is saved, by its name in `rumormill keys metrics`.
 METRICS = {
     "sustained": "writes/s",
-    "bandwidth": "B/s",
-    "bandwidth-cross-zone": "B",
-    "convergence": "us",
+    "bandwidth-mean": "B/s",
+    "bandwidth-cross-zone": "B/s",
+    "convergence-p50": "us",
     "convergence-p99": "us",
     "delivery-p99": "us",
     "undelivered": "",
     "superseded": "%",
-    "detection": "us",
+    "detection-p50": "us",
     "detection-per-observer-p99": "us",
     "undetected": "",
     "false-positives": "",
@@ -29,19 +29,19 @@ METRICS = {
 WORKLOADS = ["services", "config", "blocks"]
 # These scenarios run with each setting of a grid.
 CHARTS = {
-    "crash": ["bandwidth", "detection", "undetected", "false-positives"],
-    "pauses": ["detection", "false-positives", "false-positives-multi-observer"],
+    "crash": ["bandwidth-mean", "detection-p50", "undetected", "false-positives"],
+    "pauses": ["detection-p50", "false-positives", "false-positives-multi-observer"],
     **dict.fromkeys(
         WORKLOADS,
-        ["bandwidth", "convergence", "delivery-p99", "undelivered", "superseded", "false-positives"],
+        ["bandwidth-mean", "convergence-p50", "delivery-p99", "undelivered", "superseded", "false-positives"],
     ),
 }
 # These run with the default settings.
 TABLES = {
-    LOAD_TEST: ["sustained", "convergence-p99", "bandwidth", "superseded"],
-    "mass-crash": ["detection", "detection-per-observer-p99", "undetected", "false-positives"],
-    "zones": ["bandwidth-cross-zone", "convergence", "undelivered"],
-    "thousand": ["bandwidth", "detection"],
+    LOAD_TEST: ["sustained", "convergence-p99", "bandwidth-mean", "superseded"],
+    "mass-crash": ["detection-p50", "detection-per-observer-p99", "undetected", "false-positives"],
+    "zones": ["bandwidth-cross-zone", "convergence-p50", "undelivered"],
+    "thousand": ["bandwidth-mean", "detection-p50"],
 }
 ALL = CHARTS | TABLES
 

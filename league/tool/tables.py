@@ -7,7 +7,6 @@ from .entries import DEFAULT
 
 # For each unit: the factors of its multiples, with their symbols.
 MULTIPLES = {
-    "B": [(1, "B"), (1e3, "kB"), (1e6, "MB")],
     "B/s": [(1, "B/s"), (1e3, "kB/s"), (1e6, "MB/s")],
     "us": [(1e3, "ms"), (1e6, "s")],
     "%": [(0.01, "%")],

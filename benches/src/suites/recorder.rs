@@ -73,7 +73,7 @@ fn record_writes(scenario: &Scenario) {
 fn record_crashes(scenario: &Scenario) {
     let mut recorder = recorder(scenario);
     let crash = &scenario.plan.faults[0];
-    assert_eq!(crash.nodes.len(), CRASHES as usize, "the preset crashes 1% of the nodes");
+    assert_eq!(crash.nodes.len(), CRASHES as usize, "1% of the nodes crash");
 
     let mut at = Time::ZERO + scenario.phases.warm_up + crash.at;
     recorder.begin_fault(0, at);

@@ -6,7 +6,7 @@ use rumormill_report::{
     layout::{Block, Fact, describe_clusters, title, with_warning_markers},
 };
 use rumormill_results::{
-    Check, LimitCause, LoadResult, Metric, Run, Status, Summary, Threshold, ThresholdResult, Value, Warning,
+    Check, LimitCause, LoadResult, Metric, Run, Summary, Threshold, ThresholdResult, Value, Warning,
     format::{NO_VALUE, distinct, time, write_rate},
     metric::{self, RegressionRule},
 };
@@ -78,8 +78,7 @@ impl LoadComparison {
         thresholds: &[Threshold],
         protocols: &Protocols,
     ) -> Result<Self, InvalidResults> {
-        if let Some((side, _)) =
-            [("old", old), ("new", new)].iter().find(|(_, test)| test.status == Status::Invalid)
+        if let Some((side, _)) = [("old", old), ("new", new)].iter().find(|(_, test)| !test.status.is_valid())
         {
             return Err(InvalidResults(vec![format!("The {side} load test is invalid or ended early.")]));
         }

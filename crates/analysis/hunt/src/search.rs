@@ -195,7 +195,7 @@ impl Hunt<'_> {
             "workload.writes_per_second=0",
             "workload.values=random",
             "cluster.age=1h",
-            "phases.crash_rounds=0",
+            "phases.crash_round=false",
         ])?;
         Ok(builder)
     }

@@ -100,7 +100,7 @@ fn outcome(
     LoadResult {
         variant: test.variant.name.to_owned(),
         point: test.point.clone(),
-        status: Status::Invalid,
+        status: if verdict.status == VerdictStatus::Stopped { Status::Stopped } else { Status::Invalid },
         sustained: sustained.unwrap_or(0.0),
         highest_passing: sustained.map_or(0.0, |rate| breaking_point.map_or(rate, |[low, _]| low.max(rate))),
         convergence_limit: test.light_load.limit_seconds,

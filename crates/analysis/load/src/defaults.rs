@@ -42,7 +42,7 @@ pub const STATE_KEYS: [&str; 2] = ["cluster.owners", "cluster.keys_per_node"];
 pub fn with_defaults(mut builder: ScenarioBuilder, has_full_state: bool) -> Result<Scenario, ScenarioError> {
     // Compressible values would hide the limit of a link.
     builder.set_defaults(&["workload.values=random", "cluster.age=1h"])?;
-    builder.set_defaults(&["phases.cool_down=30s", "phases.crash_rounds=0"])?;
+    builder.set_defaults(&["phases.cool_down=30s", "phases.crash_round=false"])?;
     if !builder.has_value_size() {
         builder.set_default_size(WRITE_BYTES)?;
     }

@@ -8,7 +8,7 @@ use crate::{light_load::limits_convergence, plan::changes_cluster, search::RATE_
 
 /// Settings that the search replaces, and so are omitted from the result.
 const UNLISTED_SETTINGS: [&str; 3] =
-    ["phases.crash_rounds=", "workload.writes_per_second=", "phases.warm_up="];
+    ["phases.crash_round=", "workload.writes_per_second=", "phases.warm_up="];
 
 /// The load tests of a command.
 pub struct LoadTest<'a> {

@@ -68,7 +68,7 @@ impl StepPlan {
 
         let mut step =
             if next_step.is_long() { self.scenario.clone() } else { without_events(&self.scenario) };
-        step.phases.crash_rounds = 0;
+        step.phases.crash_round = false;
         step.phases.warm_up = step.phases.warm_up.max(settling);
         step.phases.measure = self.measured_time(next_step, settling);
         if let Some(latency) = latency.filter(|_| !has_events(&step)) {

@@ -214,7 +214,7 @@ impl<'a> VariantTest<'a> {
         }
     }
 
-    /// The problems of the test as a whole. It is invalid until it has finished.
+    /// The problems of the test as a whole. It counts as stopped until it has finished.
     pub(crate) fn verdict(&self) -> Verdict {
         if let Some(verdict) = &self.invalid_step {
             return verdict.clone();

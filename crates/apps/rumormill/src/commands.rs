@@ -50,7 +50,7 @@ Exit codes:
   5    The run failed, for example because the disk is full
   130  Interrupted twice, so no result was saved
 
-Ctrl-C stops a run early and saves the measurements so far, marked as invalid. Press it again after
+Ctrl-C shortens a run and reports what it measured, with the status STOPPED. Press it again after
 at least one second to exit immediately.";
 
 /// The command headings in the top-level help.

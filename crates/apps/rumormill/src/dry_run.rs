@@ -1,6 +1,7 @@
 //! `--dry-run`: shows what a command would run and what that needs.
 
 use rumormill_harness::{Error, Registry, ResourceNeeds, Variant, comparison};
+use rumormill_local::cores_with_headroom;
 use rumormill_protocol::units;
 use rumormill_report::{
     layout::{Fact, describe_clusters},
@@ -9,7 +10,11 @@ use rumormill_report::{
 use rumormill_results::Conditions;
 use rumormill_scenario::{Clock, changed_settings};
 
-use crate::{backends::fleet::FleetOptions, exit_code::SUCCESS, terminal::output};
+use crate::{
+    backends::fleet::FleetOptions,
+    exit_code::SUCCESS,
+    terminal::{log, output},
+};
 
 const UNKNOWN: &str = "depends on the program; measure a small cluster first";
 
@@ -27,7 +32,9 @@ impl DryRun<'_> {
         let parts = [self.conditions(registry), self.resources()];
         let mut parts = Vec::from(parts.map(|facts| terminal::facts(output::line_width(), &facts)));
         if let Some(variant) = self.variants.iter().find(|variant| variant.scenario.run.on.has_hosts()) {
-            parts.push(fleet.fleet(&variant.scenario.name, false)?.dry_run()?);
+            let commands = fleet.fleet(&variant.scenario.name, false)?.dry_run()?;
+            let note = "Add -v to see the commands that launch the agents.\n";
+            parts.push(if log::active_filter().is_some() { commands } else { note.to_owned() });
         }
         output::print(&parts.join("\n"))?;
 
@@ -76,8 +83,8 @@ impl DryRun<'_> {
         };
 
         let is_real_time = self.variants.iter().any(|variant| variant.scenario.clock() == Some(Clock::Real));
-        let cores = match largest(&needs, |run| run.cores).map(|cores| units::count(cores.ceil() as u64)) {
-            Some(cores) if is_real_time => format!("about {cores} {scope}"),
+        let cores = match largest(&needs, |run| run.cores).map(cores_with_headroom).map(units::count) {
+            Some(cores) if is_real_time => format!("about {cores} {scope}, including headroom"),
             Some(cores) => {
                 format!("any number, because time is virtual; about {cores} to match real time{library}")
             }

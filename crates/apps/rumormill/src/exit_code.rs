@@ -30,6 +30,6 @@ pub(crate) const fn for_status(status: Status) -> u8 {
     match status {
         Status::Ok | Status::Pass => SUCCESS,
         Status::Fail => CHECK_FAILED,
-        Status::Invalid => NOT_VALID,
+        Status::Stopped | Status::Invalid => NOT_VALID,
     }
 }

@@ -127,7 +127,7 @@ pub(crate) struct PrintOption {
 pub(crate) struct RunOptions {
     /// Sync strategies to run, such as full,digest,delta
     ///
-    /// Only applies to the `rumormill` protocol. Sets `node.sync`.
+    /// `run` defaults to delta. Only applies to the `rumormill` protocol. Sets `node.sync`.
     #[arg(long, value_name = "NAME,...", value_delimiter = ',', value_parser = values::sync_strategy)]
     pub(crate) sync: Vec<SyncStrategy>,
     #[command(flatten)]
@@ -136,11 +136,6 @@ pub(crate) struct RunOptions {
     pub(crate) scenario: ScenarioOptions,
     #[command(flatten)]
     pub(crate) backend: BackendOptions,
-    /// Price per GB of cross-zone traffic, used to estimate the monthly cost
-    ///
-    /// Sets `price_per_gb`.
-    #[arg(long, hide_short_help = true, value_name = "PRICE", allow_negative_numbers = true)]
-    pub(crate) price_per_gb: Option<String>,
     /// Repeat each run with R different seeds
     ///
     /// Defaults to 3 for simulated or stepped runs of up to 300 nodes and 5 minutes, and to 1 otherwise. Sets
@@ -172,8 +167,8 @@ pub(crate) struct RunOptions {
     /// Show what would run and what it needs, and start nothing
     ///
     /// Prints the conditions, the number of runs, and the memory, file descriptors, ports and cores that the
-    /// largest run needs, followed by the commands that would launch the agents on other hosts. Exits with code
-    /// 2 if the input is invalid or a run doesn't fit on this machine.
+    /// largest run needs. With -v, also prints the commands that would launch the agents on other hosts. Exits
+    /// with code 2 if the input is invalid or a run doesn't fit on this machine.
     #[arg(long, conflicts_with_all = ["json", "print"])]
     pub(crate) dry_run: bool,
     #[command(flatten)]
@@ -204,7 +199,6 @@ impl RunOptions {
             ("--on", "on", on),
             ("--fidelity", "fidelity", self.backend.fidelity.as_deref()),
             ("--clock", "clock", self.backend.clock.as_deref()),
-            ("--price-per-gb", "price_per_gb", self.price_per_gb.as_deref()),
             ("--repetitions", "repetitions", self.repetitions.as_deref()),
         ] {
             if let Some(value) = value {

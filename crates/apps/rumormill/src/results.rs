@@ -117,13 +117,16 @@ pub(crate) fn read_report(result_dir: &Path) -> Result<Report, Error> {
     };
     let scenario_toml = read_text_inside(result_dir, SCENARIO).ok();
     let mut report = Report { summary, scenario_toml, ..Report::default() };
-    if report.summary.is_sweep() {
+    if !report.summary.shows_histograms() {
         return Ok(report);
     }
 
     for stem in report.summary.file_stems() {
         let histograms = read_histograms(&stem, &|name| confined::read_if_present(result_dir, name));
         report.histograms.push(histograms.map_err(|error| unreadable(result_dir, &error))?);
+    }
+    if report.summary.is_sweep() {
+        return Ok(report);
     }
 
     for run in report.summary.runs.iter().filter(|run| run.repetition == 1) {

@@ -5,7 +5,7 @@
 use rumormill_harness::{Error, ResourceNeeds, Resources, Variant, describe_size, usable_cores};
 use rumormill_protocol::{Footprint, IpVersion, units};
 use rumormill_recorder::{BUSY_SATURATED_FRACTION, BUSY_WARNING_FRACTION};
-use rumormill_scenario::Scenario;
+use rumormill_scenario::{Clock, Scenario};
 
 use crate::{estimate, packet_cost::PacketCost, socket::addresses};
 
@@ -99,10 +99,11 @@ fn check_descriptors(scenario: &Scenario, processes: usize, machine: &Resources)
     let nodes_per_process = limit.saturating_sub(overhead);
     let fits = nodes_per_process.saturating_mul(processes as u64);
     let fix = format!("sudo prlimit --pid $$ --nofile={needed}:{needed}");
-    let spread = match nodes.checked_div(nodes_per_process) {
-        Some(_) => format!("spread the nodes with `--processes {}`, ", nodes.div_ceil(nodes_per_process)),
-        // The limit is too low even without nodes, so more processes wouldn't help.
-        None => String::new(),
+    // More processes don't help if the limit is too low even without nodes, and they need real time.
+    let spread = if nodes_per_process > 0 && scenario.clock() == Some(Clock::Real) {
+        format!("spread the nodes with `--processes {}`, ", nodes.div_ceil(nodes_per_process))
+    } else {
+        String::new()
     };
     let per_process = if processes > 1 { "per process " } else { "" };
 
@@ -168,15 +169,18 @@ fn check_cores(scenario: &Scenario, needed: f64, machine: &Resources) -> Result<
         return Ok(());
     }
     Err(Error::input(format!(
-        "{}, which needs about {} cores in real time, but this machine has {} and should stay below {} \
-         utilization",
+        "{}, which needs about {} cores in real time, but this machine has {}",
         describe_size(scenario),
-        units::significant(needed),
+        units::count(cores_with_headroom(needed)),
         machine.cores,
-        units::percent(BUSY_WARNING_FRACTION)
     ))
     .hint("use fewer nodes, a lower `--rate` or less state, or pass `--force` to run anyway")
     .hint("`--on sim` and the stepped clock work on any number of cores"))
+}
+
+/// The number of cores on which a load of `busy_cores` leaves enough headroom for bursts.
+pub fn cores_with_headroom(busy_cores: f64) -> u64 {
+    (busy_cores / BUSY_WARNING_FRACTION).ceil() as u64
 }
 
 /// `count` × `fraction`, rounded down to two significant digits.
@@ -221,7 +225,11 @@ mod tests {
         let error = tight(|machine| machine.descriptors = Some(10_079));
         assert!(error.contains("prlimit --pid $$ --nofile=10080:10080"), "{error}");
         assert!(error.contains("9,999"), "{error}");
-        assert!(error.contains("--processes 2"), "{error}");
+        assert!(!error.contains("--processes"), "the stepped clock needs a single process: {error}");
+
+        let few_descriptors = Resources { descriptors: Some(10_079), ..machine() };
+        let error = rejection(&["cluster.nodes=10000", "clock=real"], true, &few_descriptors);
+        assert!(error.is_some_and(|error| error.contains("--processes 2")));
 
         let error = tight(|machine| machine.ports = Some(39));
         assert!(error.contains("9,906"), "{error}");

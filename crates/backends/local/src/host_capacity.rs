@@ -5,7 +5,7 @@ use rumormill_protocol::{Footprint, units};
 use rumormill_recorder::BUSY_SATURATED_FRACTION;
 use rumormill_scenario::Scenario;
 
-use crate::{Capacity, SpareSockets, estimate, packet_cost::PacketCost};
+use crate::{Capacity, SpareSockets, cores_with_headroom, estimate, packet_cost::PacketCost};
 
 /// The capacity check for one agent, assuming that nodes are split evenly.
 #[derive(Clone, Copy, Debug)]
@@ -82,7 +82,7 @@ impl HostCapacityCheck {
             "{subject} about {} cores, but it has {}\n\
              hint: add cores (`--pod-cpu` for pods) or agents, lower `--rate` or `--nodes`, or pass `--force` \
              to run anyway",
-            units::significant(cores),
+            units::count(cores_with_headroom(cores)),
             machine.cores
         ))
     }

@@ -29,7 +29,7 @@ mod wakeups;
 
 pub use backend::Local;
 pub use bound_sockets::{BoundSockets, SpareSockets};
-pub use capacity::{Capacity, check_processes};
+pub use capacity::{Capacity, check_processes, cores_with_headroom};
 pub use cluster::{LocalCluster, NodeAssignment};
 pub use host_capacity::HostCapacityCheck;
 pub use socket::{BUFFER_BYTES, PortRange, addresses};

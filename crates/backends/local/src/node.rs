@@ -22,7 +22,7 @@ pub(crate) struct LocalNode {
     dials: usize,
     /// Whether the node is in the shard's queue of dialers.
     waits_to_dial: bool,
-    /// When it first saw all members alive and had established all of its connections.
+    /// When it first saw all members alive.
     pub(crate) up_at: Option<Time>,
 }
 
@@ -200,7 +200,7 @@ impl LocalNode {
             && let Some(goal) = &shard.boot_goal
             && is_member(&goal.capabilities, current.view().alive(), goal.members)
         {
-            self.up_at = (current.pending_connections() == 0).then_some(now);
+            self.up_at = Some(now);
         }
     }
 

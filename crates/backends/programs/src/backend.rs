@@ -199,9 +199,6 @@ pub fn variant(scenario: &Scenario) -> Result<Variant, Error> {
     capabilities.detector_warm_up =
         if recipe.fixed_detector == Some(true) { Duration::ZERO } else { LEARNING_MAX };
     capabilities.detector_warm_up_is_assumed = recipe.fixed_detector.is_none();
-    capabilities.dials_random_members = recipe.dials_random_members();
-    capabilities.has_partial_view = recipe.dials_random_members();
-    capabilities.sends_single_writes = recipe.events.copy.is_some();
 
     // Protocol names are `'static`. Leaking is fine because a command names only a few programs.
     let program: &'static str = name.leak();
@@ -309,9 +306,7 @@ fn remove_unsupported(scenario: &mut Scenario, recipe: &Recipe) -> Vec<Unsupport
         workload.proposals_per_second = 0.0;
     }
 
-    // Nodes with a partial view report neither joins nor failures, and the run doesn't wait for them.
-    let has_partial_view = recipe.dials_random_members();
-    let can_join = has_partial_view || events.alive.is_some() && recipe.view.is_none();
+    let can_join = events.alive.is_some() && recipe.view.is_none();
     let joins = remove_faults(&mut scenario.faults, !can_join, |kind| *kind == FaultKind::JoinStorm);
     if joins || !can_join && !scenario.plan.joins.is_empty() {
         unsupported.push(UnsupportedSetting::Joins);
@@ -332,9 +327,6 @@ fn remove_unsupported(scenario: &mut Scenario, recipe: &Recipe) -> Vec<Unsupport
         unsupported.push(UnsupportedSetting::Blocks);
     }
 
-    if has_partial_view {
-        return unsupported;
-    }
     if events.suspect.is_none() {
         unsupported.push(UnsupportedSetting::Suspicions);
     }
@@ -342,7 +334,7 @@ fn remove_unsupported(scenario: &mut Scenario, recipe: &Recipe) -> Vec<Unsupport
         unsupported.push(UnsupportedSetting::FailureDetection);
         // Otherwise the run would wait until all nodes report the crash.
         remove_faults(&mut scenario.faults, true, |kind| *kind == FaultKind::Crash);
-        scenario.phases.crash_rounds = 0;
+        scenario.phases.crash_round = false;
     }
 
     unsupported
@@ -428,15 +420,15 @@ mod tests {
     fn crashes_are_removed_without_a_dead_pattern() {
         let mut builder = crate::testing::builder("idle");
         builder.set(r#"fault=[{at = "1s", kind = "crash", nodes = 1}]"#).expect("a valid fault");
-        builder.set("phases.crash_rounds=1").expect("a valid setting");
+        builder.set("phases.crash_round=true").expect("a valid setting");
         let scenario = builder.finish().expect("a valid scenario");
         let crashes = |events: &str| {
             let recipe = Recipe::parse(&format!("start = 'a'\nready = 'up'\n{events}"));
             let mut scenario = scenario.clone();
             remove_unsupported(&mut scenario, &recipe.expect("a valid recipe"));
-            (scenario.faults.len(), scenario.phases.crash_rounds)
+            (scenario.faults.len(), scenario.phases.crash_round)
         };
-        assert_eq!([crashes(""), crashes(r"events.dead = '(\S+)'")], [(0, 0), (1, 1)]);
+        assert_eq!([crashes(""), crashes(r"events.dead = '(\S+)'")], [(0, false), (1, true)]);
     }
 
     #[test]

@@ -21,7 +21,7 @@ use rumormill_harness::{
     Action, Capabilities, Cluster, ClusterError, CounterSnapshot, Inspection, InterfaceCounter, NodeSnapshot,
     ProcessMeter, Stall, StallMonitor, TimedEvent, processes_in,
 };
-use rumormill_protocol::{Command, MessageCategory, NodeId, Status, Time};
+use rumormill_protocol::{Command, NodeId, Status, Time};
 use rumormill_results::{Histogram, MachineUsage, Problem};
 use rumormill_scenario::Clock;
 use tracing::{debug, info};
@@ -186,7 +186,7 @@ impl ProgramCluster {
             LineKind::Alive | LineKind::Suspect | LineKind::Dead | LineKind::Left => {
                 self.member(subject).is_some()
             }
-            LineKind::Value | LineKind::Copy | LineKind::Rejected => write_template::parse(subject).is_some(),
+            LineKind::Value | LineKind::Rejected => write_template::parse(subject).is_some(),
             LineKind::Ready | LineKind::Identity | LineKind::Refute => true,
         };
         let found = self.matches.entry(line_kind).or_default();
@@ -225,10 +225,6 @@ impl ProgramCluster {
             }
             LineKind::Value => write_template::parse(subject)
                 .and_then(|dot| node.record_write(dot, self.context.recipe.numbers_writes())),
-            LineKind::Copy => {
-                node.copies += 1;
-                None
-            }
             LineKind::Rejected => write_template::parse(subject).and_then(|dot| node.record_rejection(dot)),
             LineKind::Alive | LineKind::Suspect | LineKind::Dead | LineKind::Left => {
                 if let Some(member) = self.member(subject) {
@@ -505,8 +501,7 @@ impl Cluster for ProgramCluster {
             .counters_by_node()
             .ok_or_else(|| ClusterError::WorkerExited("the switch".to_owned()))?;
         let mut nodes = Vec::new();
-        for (node, mut traffic_counters) in self.nodes.iter().zip(counters_by_node) {
-            traffic_counters.messages[MessageCategory::Delta.index()] = node.copies;
+        for (node, traffic_counters) in self.nodes.iter().zip(counters_by_node) {
             let alive = node.view.alive_count();
             let crashed = node.has_ended;
             let own_bytes = Some(node.value_bytes.values().sum());

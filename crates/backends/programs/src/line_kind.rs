@@ -11,8 +11,6 @@ pub(crate) enum LineKind {
     Dead,
     Left,
     Value,
-    /// The node received a copy of a write.
-    Copy,
     /// The write command failed.
     Rejected,
 }
@@ -29,7 +27,6 @@ impl LineKind {
             Self::Dead => "events.dead",
             Self::Left => "events.left",
             Self::Value | Self::Rejected => "events.value",
-            Self::Copy => "events.copy",
         }
     }
 }

@@ -94,8 +94,6 @@ pub(crate) struct ProgramNode {
     pub(crate) has_ended: bool,
     /// The members to connect to, starting with the seed.
     pub(crate) peers: Vec<NodeId>,
-    /// Copies of writes that it has received.
-    pub(crate) copies: u64,
     /// The number of writes requested of all generations.
     write_count: u64,
     /// The highest counter that any generation has logged for its own writes.
@@ -120,7 +118,6 @@ impl ProgramNode {
             restarted_at: None,
             has_ended: false,
             peers: Vec::new(),
-            copies: 0,
             write_count: 0,
             version: 0,
             value_bytes: BTreeMap::new(),
@@ -134,7 +131,6 @@ impl ProgramNode {
     pub(crate) fn next_generation(&self, nodes: usize) -> Self {
         Self {
             generation: self.generation + 1,
-            copies: self.copies,
             write_count: self.write_count,
             version: self.version,
             value_bytes: self.value_bytes.clone(),
@@ -345,9 +341,8 @@ struct HostContact {
 struct Placeholders {
     name: String,
     ip: String,
-    /// The names and addresses of the members to which the node connects.
-    peers: Vec<HostContact>,
-    peer_ips: String,
+    /// The member that the node joins through.
+    seed: Option<HostContact>,
     /// The addresses of all nodes.
     ips: String,
     index: String,
@@ -362,16 +357,12 @@ struct Placeholders {
 impl Placeholders {
     fn new(context: &RunContext, node: NodeId, peers: &[NodeId]) -> Self {
         let HostContact { name, ip } = context.contact(node);
-        let peers: Vec<_> = peers.iter().map(|peer| context.contact(*peer)).collect();
-        let peer_ips: Vec<_> = peers.iter().map(|peer| peer.ip.as_str()).collect();
-
         let mut values = Self {
             directory: context.work_dir.path().join(&name).display().to_string(),
             name,
             ip,
-            peer_ips: peer_ips.join(" "),
             ips: context.hosts.iter().map(|host| host.address.to_string()).collect::<Vec<_>>().join(" "),
-            peers,
+            seed: peers.first().map(|seed| context.contact(*seed)),
             index: node.0.to_string(),
             nodes: context.hosts.len().to_string(),
             here: context.recipe.here.clone(),
@@ -403,8 +394,8 @@ impl Placeholders {
         ];
 
         values.extend(self.settings.iter().map(|(name, value)| (name.as_str(), value.as_str())));
-        if let Some(HostContact { name, ip }) = self.peers.first() {
-            values.extend([("seed_name", name.as_str()), ("seed_ip", ip), ("peer_ips", &self.peer_ips)]);
+        if let Some(HostContact { name, ip }) = &self.seed {
+            values.extend([("seed_name", name.as_str()), ("seed_ip", ip)]);
         }
         if let Some(WriteTemplate { key, name, payload, .. }) = &self.write {
             values.extend([("value", name.as_str()), ("payload", payload), ("key", key)]);

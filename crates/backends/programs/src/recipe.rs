@@ -27,7 +27,7 @@ use crate::{
 const FILE_BYTES_MAX: u64 = 1 << 20;
 
 /// The recipes that come with rumormill.
-const BUILT_IN: [(&str, &str); 8] = [
+const BUILT_IN: [(&str, &str); 7] = [
     ("rumormill-node", include_str!("../recipes/rumormill-node.toml")),
     ("serf", include_str!("../recipes/serf.toml")),
     ("nomad", include_str!("../recipes/nomad.toml")),
@@ -35,7 +35,6 @@ const BUILT_IN: [(&str, &str); 8] = [
     ("redis-cluster", include_str!("../recipes/redis-cluster.toml")),
     ("cassandra", include_str!("../recipes/cassandra.toml")),
     ("chitchat", include_str!("../recipes/chitchat.toml")),
-    ("libp2p-gossipsub", include_str!("../recipes/libp2p-gossipsub.toml")),
 ];
 
 /// Describes how a program runs as a node. `docs/guide/programs.md` explains the format.
@@ -112,8 +111,6 @@ pub struct EventPatterns {
     pub left: Option<Pattern>,
     /// The line that a node logs when it writes or receives a value.
     pub value: Option<Pattern>,
-    /// The line that a node logs for each copy of a value that it receives.
-    pub copy: Option<Pattern>,
 }
 
 /// How to ask a program for its members.
@@ -227,7 +224,6 @@ impl Recipe {
             (LineKind::Dead, events.dead.as_ref()),
             (LineKind::Left, events.left.as_ref()),
             (LineKind::Value, events.value.as_ref()),
-            (LineKind::Copy, events.copy.as_ref()),
         ];
         all.into_iter().filter_map(|(line_kind, pattern)| Some((line_kind, pattern?.clone()))).collect()
     }
@@ -264,12 +260,6 @@ impl Recipe {
         self.events.alive.is_some() || self.view.is_some()
     }
 
-    /// Whether nodes connect to random members chosen by the scenario, rather than discovering peers through
-    /// a seed.
-    pub fn dials_random_members(&self) -> bool {
-        self.join.mentions("peer_ips")
-    }
-
     /// Runs the recipe's `version` command. Returns `None` if there is none or it prints no version.
     ///
     /// # Errors
@@ -293,7 +283,7 @@ impl Recipe {
     }
 
     fn check(&self) -> anyhow::Result<()> {
-        let EventPatterns { alive, suspect, refute: _, dead, left, value, copy } = &self.events;
+        let EventPatterns { alive, suspect, refute: _, dead, left, value } = &self.events;
         let capturing = [
             ("identity", &self.identity),
             ("events.alive", alive),
@@ -301,7 +291,6 @@ impl Recipe {
             ("events.dead", dead),
             ("events.left", left),
             ("events.value", value),
-            ("events.copy", copy),
         ];
         let view = self.view.as_ref().map(|view| ("view.alive", &view.alive));
         let capturing = capturing.into_iter().filter_map(|(key, pattern)| Some((key, pattern.as_ref()?)));
@@ -316,8 +305,7 @@ impl Recipe {
             );
         }
 
-        let placeholders =
-            ["name", "ip", "seed_name", "seed_ip", "peer_ips", "ips", "index", "nodes", "dir", "here"];
+        let placeholders = ["name", "ip", "seed_name", "seed_ip", "ips", "index", "nodes", "dir", "here"];
         for (key, command) in self.commands() {
             command.check(&placeholders).context(key)?;
         }

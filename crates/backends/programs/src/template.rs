@@ -43,7 +43,7 @@ impl Template {
 
     /// Whether the template only makes sense for nodes that have a seed.
     pub(crate) fn mentions_seed(&self) -> bool {
-        ["seed_ip", "seed_name", "peer_ips"].into_iter().any(|name| self.mentions(name))
+        ["seed_ip", "seed_name"].into_iter().any(|name| self.mentions(name))
     }
 
     /// Returns an error if the text has an unknown placeholder other than a setting.

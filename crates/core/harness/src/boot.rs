@@ -2,16 +2,13 @@
 
 use std::{sync::Arc, time::Duration};
 
-use rumormill_protocol::{
-    Command, Contact, Entry, IpVersion, NodeId, ProtocolCapabilities, RandomStream, RngExt, Time, WarmBoot,
-    derive_seed, seeded_rng,
-};
+use rumormill_protocol::{Command, Contact, Entry, IpVersion, NodeId, ProtocolCapabilities, Time, WarmBoot};
 use rumormill_recorder::{BootResult, INITIAL_WRITE, is_member};
 use rumormill_results::Phase;
 use rumormill_scenario::{Boot, Scenario};
 
 use crate::{
-    Action, Cluster, ProgressSample, TimedEvent,
+    Action, Cluster, NodeProgress, ProgressSample, TimedEvent,
     progress::Ticker,
     stop::Abort,
     workload::{entries, warm_entries},
@@ -23,17 +20,14 @@ const POLL_INTERVAL_MIN: Duration = Duration::from_millis(200);
 /// How many consecutive polls must find all nodes up, since a single one could catch a transient state.
 const CONSECUTIVE_CHECKS: usize = 2;
 
-/// Bounds the rejection sampling in [`random_members`].
-const DRAWS_PER_PEER_MAX: usize = 8;
-
 /// Boots the cluster with its initial state and fills in `report`.
 ///
 /// In a warm boot, every node starts with the full membership and state. Otherwise only the seeds do, and the
 /// other nodes all join at once and then write their keys.
 ///
-/// A node counts as up once it knows every member (any one, with a partial view) and has had all of its
-/// pinned connections at some point. We can't require them all at the same moment, because in a large cluster
-/// some node is always replacing a neighbor.
+/// The boot time ends when every node knows every member (any one, with a partial view). We then keep waiting
+/// until each has had all of its pinned connections at some point. We can't require them all at the same moment,
+/// because in a large cluster some node is always replacing a neighbor.
 pub(crate) fn boot(
     scenario: &Scenario,
     cluster: &mut dyn Cluster,
@@ -70,9 +64,8 @@ pub(crate) fn boot(
     }
     for other in others {
         ticker.check_interruption()?;
-        let chosen = random_members(scenario, &contacts, other.id, Duration::ZERO);
         let at = cluster.now() + delay;
-        join(scenario, cluster, at, other.id, chosen.as_deref().unwrap_or(seeds))?;
+        join(scenario, cluster, at, other.id, seeds)?;
     }
 
     // Measure from the moment the last node starts.
@@ -127,37 +120,6 @@ fn join(
     Ok(())
 }
 
-/// Picks random peers for `node` to dial at time `at`, or returns `None` if the protocol discovers peers
-/// through the seeds.
-pub(crate) fn random_members(
-    scenario: &Scenario,
-    members: &[Contact],
-    node: NodeId,
-    at: Duration,
-) -> Option<Vec<Contact>> {
-    if !scenario.node.capabilities.dials_random_members {
-        return None;
-    }
-
-    let seed = scenario.run.seed.wrapping_add(at.as_millis() as u64);
-    let mut random = seeded_rng(derive_seed(seed, RandomStream::Workload, Some(node)));
-    let mut chosen = Vec::<Contact>::new();
-    let wanted = scenario.connections_of(node);
-    // Allow extra draws to make up for duplicates.
-    for _ in 0..DRAWS_PER_PEER_MAX * wanted {
-        if chosen.len() == wanted || members.is_empty() {
-            break;
-        }
-        let drawn = members[random.random_range(0..members.len())];
-        let is_new = drawn.id != node && chosen.iter().all(|contact| contact.id != drawn.id);
-        if is_new {
-            chosen.push(drawn);
-        }
-    }
-
-    Some(chosen)
-}
-
 struct BootProgress<'a> {
     began_at: Time,
     report: &'a mut BootResult,
@@ -185,6 +147,7 @@ impl<'a> BootProgress<'a> {
         let deadline = self.began_at + cluster.boot_timeout(nodes);
         let mut streak = 0;
         let mut sampled_at = self.began_at;
+        let mut has_formed = false;
 
         while streak < CONSECUTIVE_CHECKS && cluster.now() < deadline {
             ticker.check_interruption()?;
@@ -203,25 +166,29 @@ impl<'a> BootProgress<'a> {
                 ticker.tick(now, &sample, None);
             }
 
+            if !has_formed {
+                self.report.seconds = (now - self.began_at).as_secs_f64();
+                has_formed = sample.nodes.iter().take(nodes).all(|node| self.knows_all(node));
+            }
+
             let was_up = streak > 0;
             streak = if self.update_nodes_up(&sample) == nodes { streak + 1 } else { 0 };
-            // The boot time comes from the first successful poll. The second one only confirms it.
+            // The boot traffic comes from the first successful poll. The second one only confirms it.
             if !(was_up && streak > 0) {
-                self.record_sample(now, &sample);
+                self.record_sample(&sample);
             }
         }
 
         Ok(())
     }
 
-    fn record_sample(&mut self, now: Time, sample: &ProgressSample) {
+    fn record_sample(&mut self, sample: &ProgressSample) {
         let nodes = self.was_linked.len();
         let nodes_up = self.update_nodes_up(sample) as u64;
 
         let wire_bytes = sample.sent.wire_bytes(self.ip);
         let report = &mut *self.report;
         report.nodes_up = nodes_up;
-        report.seconds = (now - self.began_at).as_secs_f64();
         report.wire_bytes_per_node = if nodes > 0 { wire_bytes as f64 / nodes as f64 } else { 0.0 };
     }
 
@@ -236,15 +203,17 @@ impl<'a> BootProgress<'a> {
         }
     }
 
+    fn knows_all(&self, node: &NodeProgress) -> bool {
+        is_member(&self.capabilities, node.alive, self.was_linked.len()) && !node.crashed
+    }
+
     /// Updates `was_linked` and returns the number of nodes that are up.
     fn update_nodes_up(&mut self, sample: &ProgressSample) -> usize {
-        let nodes = self.was_linked.len();
         let mut up = 0;
-        for (node, was_linked) in sample.nodes.iter().zip(&mut self.was_linked) {
-            let knows_all = is_member(&self.capabilities, node.alive, nodes) && !node.crashed;
-            *was_linked |= knows_all && node.pending_connections == 0;
-            if knows_all && *was_linked {
-                up += 1;
+        for (index, node) in sample.nodes.iter().take(self.was_linked.len()).enumerate() {
+            if self.knows_all(node) {
+                self.was_linked[index] |= node.pending_connections == 0;
+                up += usize::from(self.was_linked[index]);
             }
         }
         up

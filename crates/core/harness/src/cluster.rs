@@ -61,7 +61,7 @@ pub trait Cluster {
         self.act(node, action)
     }
 
-    /// When each node was first up by its own account, indexed by node ID. Empty if unsupported.
+    /// When each node first knew all members, indexed by node ID. Empty if unsupported.
     ///
     /// # Errors
     /// If the cluster cannot continue.

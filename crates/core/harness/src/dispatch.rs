@@ -26,7 +26,8 @@ const WRITE_DELAY_MAX: Duration = Duration::from_secs(1);
 /// Produces all actions for one measurement.
 pub(crate) struct Dispatcher<'a> {
     scenario: &'a Scenario,
-    schedule: Schedule,
+    /// `None` once the run was stopped.
+    schedule: Option<Schedule>,
     /// When to stop nodes that have left gracefully.
     exits: VecDeque<(Time, NodeId)>,
     faults: FaultInjector<'a>,
@@ -101,7 +102,7 @@ impl<'a> Dispatcher<'a> {
     ) -> Self {
         Self {
             scenario,
-            schedule: Schedule::new(scenario, &scenario.plan, start),
+            schedule: Some(Schedule::new(scenario, &scenario.plan, start)),
             exits: exits(scenario, start),
             up: contacts.iter().map(|contact| contact.id).filter(|&node| recorder.is_up(node)).collect(),
             faults: FaultInjector::new(scenario, contacts),
@@ -109,14 +110,25 @@ impl<'a> Dispatcher<'a> {
         }
     }
 
+    /// Cancels all remaining steps.
+    pub(crate) fn stop(&mut self) {
+        self.schedule = None;
+        self.exits.clear();
+    }
+
     /// The time of the next step.
     pub(crate) fn next_at(&self) -> Option<Time> {
-        self.exits.front().map(|&(at, _)| at).into_iter().chain(self.schedule.next_at()).min()
+        self.exits
+            .front()
+            .map(|&(at, _)| at)
+            .into_iter()
+            .chain(self.schedule.as_ref().and_then(Schedule::next_at))
+            .min()
     }
 
     /// Whether the schedule is exhausted. Pending exits don't count, because the run needn't wait for them.
     pub(crate) fn is_done(&self) -> bool {
-        self.schedule.next_at().is_none()
+        self.schedule.as_ref().and_then(Schedule::next_at).is_none()
     }
 
     /// Pops the next step due by `until`. `now` is the current time on the nodes.
@@ -129,7 +141,7 @@ impl<'a> Dispatcher<'a> {
             return Some(Dispatch { at, actions: vec![(node, Action::Crash)], note: RecorderNote::Nothing });
         }
 
-        let (at, step) = self.schedule.pop(until, values)?;
+        let (at, step) = self.schedule.as_mut()?.pop(until, values)?;
         let (actions, note) = match step {
             ScheduledStep::Write { .. } if now > at + WRITE_DELAY_MAX => {
                 (Vec::new(), RecorderNote::Request(Request::DroppedWrite))

@@ -9,7 +9,7 @@ use rumormill_protocol::{Command, Contact, NodeId, NodeSet};
 use rumormill_recorder::INITIAL_WRITE;
 use rumormill_scenario::{Direction, FaultKind, HostState, PlannedFault, Scenario};
 
-use crate::{Action, ClockRate, Impairment, address_after_changes, boot::random_members, workload::entries};
+use crate::{Action, ClockRate, Impairment, address_after_changes, workload::entries};
 
 /// Translates a scenario's faults and joins into actions on individual nodes.
 pub(crate) struct FaultInjector<'a> {
@@ -65,10 +65,6 @@ impl<'a> FaultInjector<'a> {
 
     /// The seeds for a node that joins at time `at`.
     pub(crate) fn seeds(&self, node: NodeId, at: Duration) -> Vec<Contact> {
-        if self.scenario.node.capabilities.dials_random_members {
-            return random_members(self.scenario, &self.members(at), node, at).unwrap_or_default();
-        }
-
         let mut seeds = self.scenario.plan.seeds.clone();
         if seeds.is_empty() {
             // A rolling restart of the whole cluster leaves no fixed seeds, so use the first live nodes.

@@ -50,7 +50,7 @@ pub trait Progress {
     /// cluster makes ticks infrequent.
     fn clock(&mut self, _elapsed: Duration) {}
 
-    /// Whether to stop early. An interrupted run keeps its measurements but is marked invalid.
+    /// Whether to stop early. An interrupted run keeps its measurements but is marked as stopped.
     fn interrupted(&self) -> bool {
         false
     }

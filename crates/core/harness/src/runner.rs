@@ -52,6 +52,8 @@ pub struct BootedCluster<'a> {
     state: InitialState,
     values: WrittenValues<'a>,
     is_interrupted: bool,
+    /// Whether the cluster recovered from the faults of the latest measurement.
+    has_recovered: bool,
     /// Whether the first warm-up has started.
     is_warm: bool,
     /// When the latest warm-up started.
@@ -62,8 +64,8 @@ impl<'a> BootedCluster<'a> {
     /// Boots a cluster and waits for its traffic to reach a steady state.
     ///
     /// # Errors
-    /// Fails if the cluster cannot continue. An interruption is not an error, but invalidates the next
-    /// result.
+    /// Fails if the cluster cannot continue. An interruption is not an error, but leaves the next
+    /// result empty.
     pub fn boot(
         scenario: &'a Scenario,
         cluster: &'a mut dyn Cluster,
@@ -94,6 +96,7 @@ impl<'a> BootedCluster<'a> {
             state,
             values: WrittenValues::new(scenario),
             is_interrupted,
+            has_recovered: true,
             is_warm: false,
             warm_up_at: Time::ZERO,
         })
@@ -123,6 +126,7 @@ impl<'a> BootedCluster<'a> {
         self.warm_up_at = self.state.at;
         let is_first = !std::mem::replace(&mut self.is_warm, true);
         let mut is_interrupted = self.is_interrupted;
+        let mut is_drained = false;
         let mut run = self.run(scenario, recorder);
         if !is_interrupted {
             let warm_up = run.warm_up(is_first);
@@ -132,18 +136,23 @@ impl<'a> BootedCluster<'a> {
             }
 
             let is_measured = warm_up.is_ok();
-            is_interrupted = was_interrupted(warm_up.and_then(|_| run.run_phases()))?;
-            if is_interrupted && is_measured {
-                was_interrupted(run.drain_after_interruption())?;
+            is_interrupted =
+                was_interrupted(warm_up.and_then(|_| run.measure()))? || was_interrupted(run.cool_down())?;
+            if !is_interrupted {
+                is_interrupted = was_interrupted(run.inspect())?;
+            } else if is_measured {
+                is_drained = run.drain_after_interruption()?;
             }
         }
 
-        let outcome = run.end(is_interrupted)?;
+        let outcome = RunOutcome { is_drained, ..run.end(is_interrupted)? };
+        let has_recovered = run.recorder.has_recovered();
         let state = run.recorder.continued_state(run.cluster.now());
         let mut result = run.recorder.finish(&outcome);
         result.recording.series = run.ticker.series().intervals();
 
         self.state = state;
+        self.has_recovered = has_recovered;
         self.is_interrupted = is_interrupted || result.has_lost_host();
         self.values.report(scenario, &mut result);
         Ok(result)
@@ -295,26 +304,25 @@ impl Runner<'_, '_> {
         Ok(self.collect()?)
     }
 
-    /// Runs the measured phase, the cool-down and the final inspection.
-    fn run_phases(&mut self) -> Result<(), Abort> {
-        let phases = &self.scenario.phases;
-        let time = self.measurement_schedule.measured.clone();
-        self.ticker.begin(Phase::Measure, time.start, Some(phases.measure));
-        self.measure()?;
-
-        self.ticker.begin(Phase::CoolDown, time.end, Some(phases.cool_down));
-        self.cool_down(time.end + phases.cool_down)?;
+    /// Runs the cool-down, which begins at the end of the measured phase.
+    fn cool_down(&mut self) -> Result<(), Abort> {
+        let duration = self.scenario.phases.cool_down;
+        let start = self.measurement_schedule.measured.end;
+        self.ticker.begin(Phase::CoolDown, start, Some(duration));
+        self.wait_until_settled(start + duration)?;
 
         // The slowest writes end the cool-down, so the series must include its last fraction of a second.
         let now = self.cluster.sample_time();
         if now - self.ticker.last >= COLLECT_INTERVAL {
             self.tick(now)?;
         }
-        self.inspect()
+        Ok(())
     }
 
     /// Runs the measured phase, with a snapshot after each part.
     fn measure(&mut self) -> Result<(), Abort> {
+        let start = self.measurement_schedule.measured.start;
+        self.ticker.begin(Phase::Measure, start, Some(self.scenario.phases.measure));
         let snapshot = self.take_snapshot()?;
         self.recorder.begin_measured_phase(snapshot);
         self.begin_usage();
@@ -394,7 +402,7 @@ impl Runner<'_, '_> {
 
     /// Waits until nothing is in flight and all replicas have converged. After `end`, it only waits for
     /// writes.
-    fn cool_down(&mut self, end: Time) -> Result<(), Abort> {
+    fn wait_until_settled(&mut self, end: Time) -> Result<(), Abort> {
         let mut next_comparison = self.cluster.now();
         while self.cluster.now() < end {
             let done = self.dispatcher.is_done()
@@ -519,6 +527,7 @@ impl Runner<'_, '_> {
         Ok(RunOutcome {
             boot: self.formed.boot.clone(),
             is_interrupted,
+            is_drained: false,
             snapshot: self.take_snapshot()?,
             fleet: self.cluster.fleet(),
             capabilities: self.cluster.capabilities(),

@@ -14,6 +14,10 @@ pub struct ProtocolCapabilities {
     pub probe_timeout: Option<Duration>,
     /// The interval between gossip rounds.
     pub gossip_interval: Duration,
+    /// The number of peers in each round that spreads writes, if the protocol has such rounds.
+    pub fanout: Option<usize>,
+    /// How long a suspected node has to answer, if the protocol has a fixed timeout.
+    pub suspicion_timeout: Option<SuspicionTimeout>,
     /// The sync strategy, if the protocol offers a choice.
     pub sync: Option<SyncStrategyInfo>,
     /// Whether nodes add occasional full-state transfers to their sync strategy.
@@ -28,9 +32,6 @@ pub struct ProtocolCapabilities {
     pub detector_warm_up_is_assumed: bool,
     /// Whether nodes have a partial view, as in HyParView. Such protocols don't detect failures.
     pub has_partial_view: bool,
-    /// Whether nodes dial random peers assigned by the scenario (`cluster.connections`) instead of
-    /// discovering them.
-    pub dials_random_members: bool,
     /// Whether members keep gossiping with the seed nodes after joining.
     pub gossips_with_seeds: bool,
     /// Whether the protocol supports consensus proposals.
@@ -78,4 +79,23 @@ impl ProtocolCapabilities {
     /// The [`leave_time`](Self::leave_time) assumed for external programs and libraries. Serf needs up to 11
     /// s.
     pub const ASSUMED_LEAVE_TIME: Duration = Duration::from_secs(15);
+}
+
+/// The shortest time from suspecting a member to declaring it dead.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SuspicionTimeout {
+    /// The same at any cluster size.
+    Fixed(Duration),
+    /// This time multiplied by max(1, log10 n), as in memberlist.
+    Logarithmic(Duration),
+}
+
+impl SuspicionTimeout {
+    /// The timeout in a cluster of this size.
+    pub fn for_nodes(self, nodes: usize) -> Duration {
+        match self {
+            Self::Fixed(timeout) => timeout,
+            Self::Logarithmic(base) => base.mul_f64((nodes as f64).log10().max(1.0)),
+        }
+    }
 }

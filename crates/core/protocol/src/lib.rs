@@ -39,7 +39,7 @@ mod wire;
 
 pub use any_node::{AnyMessage, AnyNode, AnyProtocol, BoxedMessage, MakeNode, make_nodes};
 pub use any_spec::{AnySpec, NodeSetup, spec};
-pub use capabilities::ProtocolCapabilities;
+pub use capabilities::{ProtocolCapabilities, SuspicionTimeout};
 pub use category::MessageCategory;
 pub use command::{
     Command, Contact, Entry, Key, MAX_KEY_BYTES, MAX_PROPOSAL_BYTES, MAX_VALUE_BYTES, SHARED_KEY_PREFIX,

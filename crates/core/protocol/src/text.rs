@@ -7,6 +7,8 @@ use crate::printable;
 /// The line width of prose, in columns, if the output is not a terminal.
 pub const WIDTH: usize = 100;
 
+const NO_BREAK_SPACE: char = '\u{a0}';
+
 /// Returns the display width of `text`, assuming one column per character.
 pub fn width(text: &str) -> usize {
     text.chars().count()
@@ -21,7 +23,7 @@ pub fn list(words: &[String]) -> String {
 }
 
 /// Wraps `text` to `columns`, with `first` as a prefix and a hanging indent of the same width. Words are
-/// never split.
+/// never split, and a number stays with its unit.
 pub fn paragraph(columns: usize, first: &str, text: &str) -> String {
     let indent = " ".repeat(width(first));
     let options = Options::new(columns)
@@ -31,13 +33,28 @@ pub fn paragraph(columns: usize, first: &str, text: &str) -> String {
         .word_splitter(WordSplitter::NoHyphenation);
 
     let text = printable(&text.replace(['\n', '\t'], " "));
-    let words: Vec<_> = text.split_whitespace().collect();
-    textwrap::fill(&words.join(" "), options).trim_end().to_owned() + "\n"
+    let mut joined = String::new();
+    for word in text.split_whitespace() {
+        let is_bound = joined.ends_with(|last: char| last.is_ascii_digit()) && is_unit(word);
+        joined.push(if is_bound { NO_BREAK_SPACE } else { ' ' });
+        joined += word;
+    }
+    textwrap::fill(joined.trim_start(), options).trim_end().replace(NO_BREAK_SPACE, " ") + "\n"
+}
+
+fn is_unit(word: &str) -> bool {
+    let word = word.trim_end_matches(|last: char| last.is_ascii_punctuation());
+    word.ends_with("/s") || ["B", "kB", "MB", "GB", "µs", "ms", "s", "min", "h"].contains(&word)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_number_stays_with_its_unit() {
+        assert_eq!(paragraph(10, "", "sends 1.2 kB/s, 3 times"), "sends\n1.2 kB/s,\n3 times\n");
+    }
 
     #[test]
     fn wrapping_keeps_all_words_and_respects_the_width() {

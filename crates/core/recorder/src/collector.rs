@@ -135,6 +135,8 @@ pub(crate) struct End<'a> {
     /// The end of the run, including any drain.
     pub(crate) at: Time,
     pub(crate) is_interrupted: bool,
+    /// Whether the interruption also prevented the final inspection.
+    pub(crate) is_cut_off: bool,
     pub(crate) scenario: &'a Scenario,
     pub(crate) capabilities: &'a Capabilities,
     pub(crate) truth: &'a GroundTruth,

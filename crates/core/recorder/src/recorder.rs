@@ -93,6 +93,7 @@ impl<'a> Recorder<'a> {
         let mut truth =
             GroundTruth::new(initial_nodes, start.nodes - initial_nodes, measured, versions, faults);
 
+        truth.generations.continue_after(&start.earlier_runs.changed_nodes);
         truth.keys = ExpectedKeys::new(scenario, start);
         truth.deliveries.round = scenario.round_duration();
         truth.deliveries.has_poor_links = scenario.has_poor_links();
@@ -176,7 +177,7 @@ impl<'a> Recorder<'a> {
     pub fn end_measured_phase_early(&mut self, snapshot: TimedSnapshot) {
         if let Some(meter) = self.meter.as_mut().filter(|meter| meter.is_running()) {
             self.truth.measured.end = self.truth.measured.end.min(snapshot.at);
-            meter.end_early(snapshot);
+            meter.end_early(snapshot, self.applied_writes);
         }
     }
 

@@ -39,6 +39,8 @@ pub(crate) struct Traffic<'a> {
     pub(crate) live_seconds: Vec<f64>,
     /// The traffic in each part of the phase, if the run finished it.
     pub(crate) parts: Vec<IntervalCounts>,
+    /// Applied writes, counted once per node.
+    pub(crate) applied_writes: u64,
     /// The bytes that one node sent in one second. Empty if the run was interrupted before the phase.
     pub(crate) sent_per_second: Histogram,
 }
@@ -74,6 +76,7 @@ impl<'a> Traffic<'a> {
             counters_by_node: after.snapshot.counters_by_node_since(&before.snapshot),
             live_seconds: truth.generations.seconds(&(before.at..after.at)),
             parts: Vec::new(),
+            applied_writes: 0,
             sent_per_second: Histogram::default(),
             before,
             midpoint: None,

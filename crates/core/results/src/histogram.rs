@@ -133,15 +133,15 @@ impl Histograms {
     /// Replaces a metric's histogram. An empty one removes it.
     pub fn set(&mut self, metric: Metric, histogram: Histogram) {
         if histogram.count() > 0 && metric.across_seeds == metric::AcrossSeeds::Merged {
-            self.0.insert(metric.name(), histogram);
+            self.0.insert(metric.base_name.to_owned(), histogram);
         } else {
-            self.0.remove(&metric.name());
+            self.0.remove(metric.base_name);
         }
     }
 
     /// A metric's histogram, if it has any samples.
     pub fn get(&self, metric: Metric) -> Option<&Histogram> {
-        self.0.get(&metric.base().name())
+        self.0.get(metric.base_name)
     }
 
     /// All histograms, in the order of the table.

@@ -26,10 +26,15 @@ pub const PROGRAM_TYPES: [&str; 3] = ["udp", "tcp", "other-ip"];
 /// The cost of the code under test. A run has both only if its nodes have their own processes.
 pub const NODE_COSTS: [Metric; 2] = [CPU_PER_NODE, MEMORY_PER_NODE];
 
+/// The counts of writes and keys that didn't end up where they should.
+pub const DATA_LOSSES: [Metric; 6] =
+    [UNDELIVERED, UNDELIVERED_NEW, DISAPPEARED, REJECTED_WRITES, LOST_KEYS, DIVERGED];
+
 /// A row of the [table](TABLE), narrowed to one statistic or message type if it has several.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Metric {
-    base_name: &'static str,
+    /// The name of the row, without a statistic or message type.
+    pub base_name: &'static str,
     /// What it measures, in a few words.
     pub description: &'static str,
     /// The unit of its values.
@@ -167,6 +172,8 @@ pub enum Statistic {
     P50,
     /// The 90th percentile.
     P90,
+    /// The 95th percentile.
+    P95,
     /// The 99th percentile.
     P99,
     /// The 99.9th percentile.
@@ -177,7 +184,8 @@ pub enum Statistic {
 
 impl Statistic {
     /// All statistics, in display order.
-    pub const ALL: [Self; 6] = [Self::Mean, Self::P50, Self::P90, Self::P99, Self::P999, Self::Max];
+    pub const ALL: [Self; 7] =
+        [Self::Mean, Self::P50, Self::P90, Self::P95, Self::P99, Self::P999, Self::Max];
 
     /// The suffix of a metric's name.
     pub const fn key(self) -> &'static str {
@@ -185,6 +193,7 @@ impl Statistic {
             Self::Mean => "mean",
             Self::P50 => "p50",
             Self::P90 => "p90",
+            Self::P95 => "p95",
             Self::P99 => "p99",
             Self::P999 => "p999",
             Self::Max => "max",
@@ -197,6 +206,7 @@ impl Statistic {
             Self::Mean => None,
             Self::P50 => Some(0.5),
             Self::P90 => Some(0.9),
+            Self::P95 => Some(0.95),
             Self::P99 => Some(0.99),
             Self::P999 => Some(0.999),
             Self::Max => Some(1.0),
@@ -224,7 +234,7 @@ impl Metric {
         }
     }
 
-    /// Looks up a name, which may spell out the default statistic, as in `convergence-p50`.
+    /// Looks up a name, which may omit the default statistic, as in `convergence`.
     pub fn find(name: &str) -> Option<Self> {
         Self::all().find(|metric| match name.strip_prefix(metric.base_name) {
             Some("") => *metric == metric.base(),
@@ -255,11 +265,11 @@ impl Metric {
         }
     }
 
-    /// The name, such as `convergence-p99`.
+    /// The name, which includes the statistic of a distribution, as in `convergence-p50`.
     pub fn name(self) -> String {
         match self.suffix() {
-            Some(suffix) if self != self.base() => format!("{}-{suffix}", self.base_name),
-            _ => self.base_name.to_owned(),
+            Some(suffix) => format!("{}-{suffix}", self.base_name),
+            None => self.base_name.to_owned(),
         }
     }
 
@@ -288,7 +298,8 @@ impl Metric {
 
     /// Whether it has a column in CSV files.
     pub fn is_listed(self) -> bool {
-        self.level >= Level::Listed && !matches!(self.statistic, Some(Statistic::P90 | Statistic::P999))
+        self.level >= Level::Listed
+            && !matches!(self.statistic, Some(Statistic::P90 | Statistic::P95 | Statistic::P999))
     }
 
     /// Whether charts and comparisons include it.
@@ -355,7 +366,7 @@ mod tests {
         }
 
         assert_eq!(Metric::find("convergence-p50"), Some(CONVERGENCE));
-        assert_eq!(Metric::find("bandwidth-mean"), Some(BANDWIDTH));
+        assert_eq!(Metric::find("bandwidth"), Some(BANDWIDTH));
         for name in ["", "bandwidth-for", "bandwidth-for-nothing", "writes-p99", "writes-", "writess"] {
             assert_eq!(Metric::find(name), None, "{name}");
         }

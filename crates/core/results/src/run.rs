@@ -113,7 +113,7 @@ impl SampleCount {
 
 impl Run {
     /// Incremented whenever a field is renamed, removed or changes its unit.
-    pub const SCHEMA_VERSION: u32 = 6;
+    pub const SCHEMA_VERSION: u32 = 7;
 
     /// Incremented whenever a metric changes its meaning.
     pub const METHOD_VERSION: u32 = 1;
@@ -124,14 +124,14 @@ impl Run {
         let count = SampleCount { observed: samples.observed.count(), missing: samples.censored.count() };
         if count.total() > 0 {
             self.metrics.set_distribution(metric, &samples);
-            self.samples.insert(metric.name(), count);
+            self.samples.insert(metric.base_name.to_owned(), count);
             self.recording.histograms.set(metric, samples.observed);
         }
     }
 
     /// The sample count of a distribution.
     pub fn samples(&self, metric: Metric) -> SampleCount {
-        self.samples.get(&metric.base().name()).copied().unwrap_or_default()
+        self.samples.get(metric.base_name).copied().unwrap_or_default()
     }
 
     /// Replaces the selected rows of the metric table with those of another run.
@@ -140,8 +140,9 @@ impl Run {
             for metric in row.parts() {
                 self.metrics.replace(metric, other.metrics.get(metric));
             }
-            self.samples.remove(&row.name());
-            self.samples.extend(other.samples.get(&row.name()).map(|count| (row.name(), *count)));
+            self.samples.remove(row.base_name);
+            self.samples
+                .extend(other.samples.get(row.base_name).map(|count| (row.base_name.to_owned(), *count)));
             let histogram = other.recording.histograms.get(row).cloned();
             self.recording.histograms.set(row, histogram.unwrap_or_default());
         }

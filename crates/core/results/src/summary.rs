@@ -69,12 +69,13 @@ pub struct Summary {
 
 /// The measure of traffic that a summary's ratios compare.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
 pub enum RatioMetric {
     /// The mean bandwidth per node.
     #[default]
+    #[serde(rename = "bandwidth-mean")]
     Bandwidth,
     /// The median traffic that a node needs to catch up.
+    #[serde(rename = "catch-up-bytes-p50")]
     CatchUpBytes,
 }
 
@@ -117,7 +118,7 @@ pub struct Row {
     pub variant: String,
     /// The values of the swept parameters.
     pub point: Point,
-    /// `INVALID` if any run is, and otherwise the outcome of the row's thresholds.
+    /// `INVALID` or `STOPPED` if any run is, and otherwise the outcome of the row's thresholds.
     pub status: Status,
     /// The warning codes of its runs.
     pub warnings: Vec<String>,
@@ -171,7 +172,7 @@ pub struct RunEntry {
     pub metrics: Metrics,
 }
 
-/// A summary with the bulk data that charts need. A sweep has none, because its charts show only aggregates.
+/// A summary with the bulk data that charts need. A large sweep has none, because its charts show only aggregates.
 #[derive(Clone, Debug, Default)]
 pub struct Report {
     /// The summary.
@@ -188,11 +189,17 @@ impl Summary {
     /// The name of the file.
     pub const FILE: &str = "summary.json";
     /// Incremented whenever a field is renamed, removed or changes its unit.
-    pub const SCHEMA_VERSION: u32 = 4;
+    pub const SCHEMA_VERSION: u32 = 5;
 
     /// Whether the rows have more than one point, or are the steps of a load test.
     pub fn is_sweep(&self) -> bool {
         !self.load.is_empty() || self.rows.iter().any(|row| row.point != self.rows[0].point)
+    }
+
+    /// Whether its report shows the histograms of each row. Those of a large sweep could take gigabytes.
+    pub fn shows_histograms(&self) -> bool {
+        const ROWS_MAX: usize = 16;
+        !self.is_sweep() || self.load.is_empty() && self.rows.len() <= ROWS_MAX
     }
 
     /// Whether any row has this metric.
@@ -260,9 +267,14 @@ impl Row {
 }
 
 impl RunEntry {
-    /// `OK` or `INVALID`. Thresholds apply to rows, not runs.
+    /// `OK`, `STOPPED` or `INVALID`. Thresholds apply to rows, not runs.
     pub fn status(&self) -> Status {
-        if self.verdict == Some(VerdictStatus::Valid) { Status::Ok } else { Status::Invalid }
+        match self.verdict {
+            Some(VerdictStatus::Valid) => Status::Ok,
+            Some(VerdictStatus::Stopped) => Status::Stopped,
+            None if self.warnings.iter().all(|warning| !warning.invalidates) => Status::Stopped,
+            _ => Status::Invalid,
+        }
     }
 }
 
@@ -274,8 +286,8 @@ impl Report {
         };
         let has_histograms = self.histograms.iter().all(|all| all.iter().next().is_some());
 
-        self.summary.is_sweep()
-            || has_histograms
-                && self.first_runs.iter().filter(|run| has_series(run)).count() == self.summary.rows.len()
+        let has_timeline =
+            self.first_runs.iter().filter(|run| has_series(run)).count() == self.summary.rows.len();
+        has_histograms && (has_timeline || self.summary.is_sweep())
     }
 }

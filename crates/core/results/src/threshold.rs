@@ -53,7 +53,7 @@ enum ErrorKind {
          `rumormill keys metrics` lists the metrics"
     )]
     UnknownMetric(String),
-    #[error("unsupported percentile\nhint: use `{0}-p90`, `{0}-p99`, `{0}-p999` or `{0}-max`")]
+    #[error("unsupported percentile\nhint: use `{0}-p90`, `{0}-p95`, `{0}-p99`, `{0}-p999` or `{0}-max`")]
     UnknownPercentile(String),
     #[error("a relative threshold needs a baseline\nhint: use it with `rumormill diff`")]
     NoSecondResult,
@@ -239,7 +239,7 @@ mod tests {
             ("bandwidth{delta} < 1kB/s", ErrorKind::Selector),
             ("bandwidth{variant=delta < 1kB/s", ErrorKind::Selector),
             ("speed < 1s", ErrorKind::UnknownMetric("speed".into())),
-            ("convergence-p95 < 1s", ErrorKind::UnknownPercentile("convergence".into())),
+            ("convergence-p75 < 1s", ErrorKind::UnknownPercentile("convergence".into())),
             ("bandwidth <= +10%", ErrorKind::NoSecondResult),
         ] {
             assert_eq!(Threshold::parse(text, false).expect_err(text).kind, kind);

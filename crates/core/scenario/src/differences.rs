@@ -122,7 +122,7 @@ pub fn changed_settings(scenario: &Scenario, protocols: &Protocols) -> Vec<Strin
 pub(crate) fn defaults(scenario: &Scenario, protocols: &Protocols) -> Table {
     let mut defaults = Scenario { has_fixed_warm_up: true, ..Scenario::default() };
     defaults.phases.measure = defaults.auto_window();
-    defaults.phases.crash_rounds = usize::from(scenario.is_stable() && scenario.workload.trace.is_none());
+    defaults.phases.crash_round = scenario.has_crash_round_by_default();
     if scenario.clock() != Some(Clock::Real) {
         defaults.network.latency = SIMULATED_LATENCY;
     }

@@ -1,9 +1,6 @@
 //! Per-group overrides (`[[group]]`), for modeling a partial upgrade or nodes on slower links.
 
-use rumormill_protocol::{
-    NodeId, NodeSet,
-    settings::{As, Integer},
-};
+use rumormill_protocol::{NodeId, NodeSet, settings::As};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use smart_default::SmartDefault;
@@ -35,9 +32,6 @@ pub struct Group {
     /// Per-node download bandwidth limit for this group. Defaults to `network.downlink_rate`.
     #[serde(with = "As::<Rate>")]
     pub downlink_rate: Option<Rate>,
-    /// Number of random peers that each group member dials. Defaults to `cluster.connections`.
-    #[serde(with = "Integer::<1, 64>")]
-    pub connections: Option<usize>,
 }
 
 impl Group {
@@ -102,17 +96,6 @@ impl Scenario {
             let group_scenario = Self { node: group.node.clone(), ..self.clone() };
             (nodes.into_iter().collect(), group_scenario)
         })
-    }
-
-    /// The number of random peers that `node` dials.
-    pub fn connections_of(&self, node: NodeId) -> usize {
-        let common = self.cluster.connections;
-        if self.groups.iter().all(|group| group.connections.is_none()) {
-            return common;
-        }
-        let members = members(&self.groups, self.cluster.nodes);
-        let node_group = members.iter().zip(&self.groups).find(|(nodes, _)| nodes.contains(&node));
-        node_group.and_then(|(_, group)| group.connections).unwrap_or(common)
     }
 
     /// Yields the members and `[uplink, downlink]` rates of each group that overrides either rate.

@@ -64,6 +64,11 @@ pub enum Shape {
 }
 
 impl ScenarioKey {
+    /// The first sentence of the description, without its period.
+    pub fn summary(&self) -> &str {
+        self.description.split(". ").next().unwrap_or_default().trim_end_matches('.')
+    }
+
     /// The last segment of the path.
     pub fn name(&self) -> &str {
         paths::last(&self.path)

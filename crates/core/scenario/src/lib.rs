@@ -9,7 +9,7 @@
 mod backend;
 mod builder;
 mod clock;
-mod crash_rounds;
+mod crash_round;
 mod differences;
 mod drain;
 mod error;

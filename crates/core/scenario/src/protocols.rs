@@ -120,7 +120,7 @@ impl Protocols {
             return Some(format!("did you mean `{}`?", intended.name));
         }
 
-        // `redis` means `redis-cluster`, and `gossipsub` means `libp2p-gossipsub`.
+        // `redis` means `redis-cluster`.
         for (candidate, hint) in &self.hint_by_name {
             if *candidate == name || candidate.split('-').any(|part| part == name) {
                 return Some(hint.clone());
@@ -139,7 +139,8 @@ impl Protocols {
     }
 
     /// Looks up a `[node]` key in the first protocol that has it.
-    pub(crate) fn key(&self, name: &str) -> Option<&ScenarioKey> {
+    /// The declaration of a `[node]` key.
+    pub fn key(&self, name: &str) -> Option<&ScenarioKey> {
         let declared = self.iter().find_map(|protocol| protocol.key(name));
         declared.or_else(|| {
             self.iter().any(|protocol| protocol.kind != NodeKind::Protocol).then(|| &*EXTERNAL_KEY)
@@ -207,17 +208,19 @@ impl DeclaredProtocol {
         schema
     }
 
-    pub(crate) fn key(&self, name: &str) -> Option<&ScenarioKey> {
+    /// The declaration of a `[node]` key.
+    pub fn key(&self, name: &str) -> Option<&ScenarioKey> {
         self.keys.iter().find(|key| key.path.strip_prefix("node.") == Some(name))
     }
 
     /// Whether the protocol declares a `[node]` key, or takes any.
-    pub(crate) fn accepts_key(&self, name: &str) -> bool {
+    pub fn accepts_key(&self, name: &str) -> bool {
         self.kind == NodeKind::Library && self.external.settings.is_empty()
             || self.key_names().any(|own| own == name)
     }
 
-    pub(crate) fn key_names(&self) -> impl Iterator<Item = &str> {
+    /// The names of its `[node]` keys.
+    pub fn key_names(&self) -> impl Iterator<Item = &str> {
         self.keys.iter().map(ScenarioKey::name).chain(self.external.settings.keys().map(String::as_str))
     }
 

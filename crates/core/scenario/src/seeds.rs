@@ -103,8 +103,7 @@ impl Scenario {
         let restarts = self.plan.faults.iter().filter(|fault| fault.restarts());
         let all_stop =
             restarts.into_iter().any(|fault| default_seeds.clone().all(|node| fault.nodes.contains(&node)));
-        let has_seeds = !self.node.capabilities.dials_random_members;
-        (count > 1 && all_stop && has_seeds).then_some(count as u64)
+        (count > 1 && all_stop).then_some(count as u64)
     }
 }
 

@@ -12,7 +12,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use rumormill_protocol::{
     ZONES_MAX,
-    settings::{As, Integer, Number},
+    settings::{As, Integer},
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -104,9 +104,6 @@ pub struct RunSettings {
     pub seed: u64,
     /// Backend that runs the nodes.
     pub on: BackendKind,
-    /// Price per GB of cross-zone traffic, in any currency. If set, the result includes the monthly cost.
-    #[serde(with = "Number::<0, 1_000>")]
-    pub price_per_gb: f64,
     /// Level of detail in a simulation.
     #[default(Fidelity::Auto)]
     pub fidelity: Fidelity,

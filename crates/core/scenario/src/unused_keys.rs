@@ -43,12 +43,6 @@ pub fn unused_keys(
         }
     }
 
-    if !is_used(scenario, "cluster.connections")
-        && scenario.groups.iter().any(|group| group.connections.is_some())
-    {
-        unused.push("group.connections".to_owned());
-    }
-
     unused.extend(unused_fault_keys(scenario));
     unused
 }
@@ -136,23 +130,17 @@ pub fn is_used(scenario: &Scenario, path: &str) -> bool {
 
     let path = paths::without_index(path);
     match (paths::parent(&path), paths::last(&path)) {
-        ("", "price_per_gb") => !scenario.zones.is_empty(),
         ("", "clock") => scenario.clock().is_some(),
         // A host that stays up differs only in how it answers TCP.
         ("fault", "host") => scenario.run.on.has_virtual_time() || scenario.run.on.has_host_tcp(),
         ("", "fidelity") | ("fault", "drain_per_packet") | ("cluster", "cpu_per_packet") => {
             scenario.run.on.has_virtual_time()
         }
-        ("cluster", "seeds") => {
-            // Programs get a seed node, even if they do not need it.
-            let is_used = !capabilities.dials_random_members || !scenario.run.on.has_virtual_time();
-            is_used && (has_joins(scenario) || rejoins(scenario) || capabilities.gossips_with_seeds)
-        }
+        ("cluster", "seeds") => has_joins(scenario) || rejoins(scenario) || capabilities.gossips_with_seeds,
 
         ("cluster", "keys_per_node" | "state_bytes" | "constant_bytes" | "owners") => has_state,
         ("cluster", "value_bytes") => has_values || has_one_size && scenario.uses_write_bytes(),
         ("cluster", "age") => scenario.assumed_age().is_some(),
-        ("cluster", "connections") => capabilities.dials_random_members,
         ("network", "latency") => !scenario.has_all_latencies(),
         ("network", "loss_burst") => scenario.network.loss > 0.0,
         ("network", "real_loss_max") => scenario.run.on.has_hosts(),
@@ -168,7 +156,6 @@ pub fn is_used(scenario: &Scenario, path: &str) -> bool {
         ("workload", "hot_fraction") => writes && workload.hot_keys > 0,
         ("workload", "proposers") => capabilities.has_consensus && workload.proposals_per_second > 0.0,
         ("phases", "fault_lead_time") => !scenario.faults.is_empty(),
-        ("phases", "crash_rounds") => scenario.is_stable(),
         _ => true,
     }
 }
@@ -227,8 +214,8 @@ mod tests {
         assert_eq!(unused_with("idle", &settings), [""; 0]);
 
         assert_eq!(
-            unused_with("idle", &["cluster.seeds=2", "price_per_gb=1"]),
-            ["cluster.seeds", "price_per_gb"]
+            unused_with("idle", &["cluster.seeds=2", "network.loss_burst=3"]),
+            ["cluster.seeds", "network.loss_burst"]
         );
         assert_eq!(unused_with("idle", &["cluster.seeds=2", "cluster.boot=join"]), [""; 0]);
     }

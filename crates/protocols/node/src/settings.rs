@@ -3,7 +3,8 @@
 use std::{sync::Arc, time::Duration};
 
 use rumormill_protocol::{
-    KeyExpiry, Preset, ProtocolCapabilities, SettingConflict, Settings, SyncStrategyInfo, choices,
+    KeyExpiry, Preset, ProtocolCapabilities, SettingConflict, Settings, SuspicionTimeout, SyncStrategyInfo,
+    choices,
     settings::{As, DAY, HOUR, Integer, Interval, Number, OptionalInterval, SECOND, Span, cluster_wide},
 };
 use schemars::JsonSchema;
@@ -344,13 +345,26 @@ impl Settings for NodeSettings {
     fn capabilities(&self) -> ProtocolCapabilities {
         let definition = self.sync.definition();
         let uses_dictionary = self.compression == CompressionMode::Dictionary;
+        let config = Config::from(self);
+        let scaling = if config.only_neighbors_confirm() {
+            SuspicionTimeout::Fixed
+        } else {
+            SuspicionTimeout::Logarithmic
+        };
+
         ProtocolCapabilities {
+            fanout: match self.sync {
+                SyncStrategy::DELTA_TREE => None,
+                _ if definition.is_periodic => Some(self.fanout),
+                _ => Some(self.gossip_fanout),
+            },
+            suspicion_timeout: Some(scaling(config.min_suspicion_timeout(1))),
             sync: Some(SyncStrategyInfo {
                 strategy: self.sync.name(),
                 description: definition.description,
                 interval: definition.is_periodic.then_some(self.sync_interval),
             }),
-            has_full_syncs: Config::from(self).full_sync_interval.is_some(),
+            has_full_syncs: config.full_sync_interval.is_some(),
             period: self.protocol_period,
             probe_timeout: Some(self.probe_timeout),
             gossip_interval: self.gossip_interval,

@@ -100,8 +100,11 @@ impl StrategyDefinition {
 }
 
 impl SyncStrategy {
-    /// The strategy that the command line, tests and benchmarks use by default.
-    pub const DEFAULT: Self = delta_tree::DEFINITION.id();
+    /// The default of `node.sync`.
+    pub const DEFAULT: Self = delta::DEFINITION.id();
+
+    /// The broadcast tree, which has the lowest latency.
+    pub const DELTA_TREE: Self = delta_tree::DEFINITION.id();
 
     /// The strategies compared by default. Each differs from the previous one in a single respect.
     pub const COMPARED_BY_DEFAULT: [Self; 4] =

@@ -25,7 +25,7 @@ fn runs(first_seed: u64, bandwidths: &[f64]) -> Vec<Run> {
 }
 
 fn bandwidth_finding(old: Vec<Run>, new: Vec<Run>) -> Finding {
-    find(&evaluate(&Sides { old, new }.map(single_point), &Criteria::default()), "bandwidth").finding
+    find(&evaluate(&Sides { old, new }.map(single_point), &Criteria::default()), "bandwidth-mean").finding
 }
 
 fn single_point(runs: Vec<Run>) -> Vec<ComparedPoint> {
@@ -172,7 +172,9 @@ fn a_large_shift_of_all_runs_needs_no_significance_for_steady_metrics() {
     let shifted = Sides { old, new: [10.1, 11.0, 20.0] };
     let named = |name| Metric::find(name).expect("a metric");
 
-    for metric in ["bandwidth", "convergence-mean", "detection-mean", "join-propagation", "boot"].map(named) {
+    for metric in
+        ["bandwidth-mean", "convergence-mean", "detection-mean", "join-propagation-p50", "boot"].map(named)
+    {
         assert_eq!(finding_of(metric, shifted, "join", None), Some(Finding::Worse), "{metric}");
         assert_eq!(finding_of(metric, shifted, "join", Some(0.6)), Some(Finding::Small), "{metric}");
         for new in [[9.9, 11.0, 20.0], [10.1, 10.2, 13.0]] {
@@ -180,7 +182,7 @@ fn a_large_shift_of_all_runs_needs_no_significance_for_steady_metrics() {
             assert_eq!(finding, Some(Finding::NotSignificant), "{metric}: {new:?}");
         }
     }
-    for metric in ["convergence-p99", "recovery", "catch-up", "catch-up-bytes"].map(named) {
+    for metric in ["convergence-p99", "recovery", "catch-up-p50", "catch-up-bytes-p50"].map(named) {
         assert_eq!(finding_of(metric, shifted, "join", None), Some(Finding::NotSignificant), "{metric}");
     }
     assert_eq!(finding_of(metric::BOOT, shifted, "warm", None), None);

@@ -21,7 +21,7 @@ More examples:
   rumormill compare --nodes 50 --values mine.jsonl --state-size 10kB --rate 2/min/node
   rumormill compare --workload heartbeats
   rumormill compare --values random --value-size 1kB --writers 10% --json > summary.json
-  rumormill compare --set network.latency=20ms --set network.loss=0.01
+  rumormill compare --latency 20ms --loss 1%
 
 The default scenario uses the `services` workload: eight 128 B JSON records per node and 10 writes/s
 across the cluster. After a fault-free phase of --duration, 10% of the nodes (at most 30) crash.

@@ -28,7 +28,7 @@ fn with_heading(option: Arg) -> Arg {
         "protocol" | "program" | "library" | "sync" => "Protocol",
         "file" | "preset" | "nodes" | "duration" | "rate" | "max_rate" | "workload" | "values" | "fanout"
         | "spread" | "calls" | "stop" | "k" | "value_size" | "state_size" | "writers" | "topology"
-        | "trace" | "change" | "seed" | "set" | "price_per_gb" => "Scenario",
+        | "trace" | "change" | "seed" | "set" | "interval" | "latency" | "loss" => "Scenario",
         "on" | "hosts" | "clock" | "processes" | "force" | "dry_run" | "jobs" | "repetitions"
         | "thresholds" => "Execution",
         "faults" | "budget" | "invariants" | "threshold" | "min_effect" | "only" => "Checks",

@@ -39,7 +39,7 @@ const LONG_BUDGET: Duration = Duration::from_secs(180);
 pub(crate) const EXAMPLES: &str = "\
 Examples:
   rumormill hunt --protocol memberlist --set node.preset=consul --nodes 50 --out hunt
-  rumormill hunt --nodes 100 --threshold 'convergence-99-max <= 4s' --faults partition,loss
+  rumormill hunt --nodes 100 --threshold 'time-to-99pct-max <= 4s' --faults partition,loss
   rumormill hunt incident.toml --budget 10m";
 
 pub(crate) const DETAILS: &str = "\
@@ -81,7 +81,7 @@ pub(crate) struct HuntArgs {
     /// Invariants to check [default: all that apply]
     #[arg(long, value_name = "NAME,...", value_delimiter = ',')]
     invariants: Vec<String>,
-    /// Add an invariant, such as 'convergence-99-max <= 4s'
+    /// Add an invariant, such as 'time-to-99pct-max <= 4s'
     ///
     /// Only writes between nodes that no fault affects are counted. May be repeated.
     #[arg(long, value_name = "THRESHOLD")]

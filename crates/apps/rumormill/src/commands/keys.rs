@@ -5,7 +5,7 @@ mod metrics;
 use clap::Args;
 use rumormill_harness::Error;
 use rumormill_results::{Metric, RESULT_SCHEMA};
-use rumormill_scenario::{Protocols, ScenarioKey, json_schema, keys, search};
+use rumormill_scenario::{Protocols, RUMORMILL, ScenarioKey, json_schema, keys, search};
 
 use crate::terminal::output::{line_width, paragraph};
 
@@ -14,6 +14,7 @@ Examples:
   rumormill keys
   rumormill keys network
   rumormill keys loss
+  rumormill keys node --protocol memberlist
   rumormill keys metrics
   rumormill keys --schema
 
@@ -25,6 +26,9 @@ pub(crate) struct KeysArgs {
     /// A key, table or word to look up, or `metrics` to list the metrics
     #[arg(value_name = "WORD")]
     pub(crate) word: Option<String>,
+    /// Show the node keys of this protocol [default: rumormill, or all in a search]
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["all", "markdown", "schema"])]
+    pub(crate) protocol: Option<String>,
     /// List all metrics rather than the most useful ones
     #[arg(long)]
     pub(crate) all: bool,
@@ -79,6 +83,16 @@ pub(crate) fn text(args: &KeysArgs, protocols: &Protocols) -> Result<String, Err
         found.retain(is_named);
     }
 
+    let is_search = !["", "node"].contains(&word);
+    if let Some(name) = args.protocol.as_deref().or((!is_search).then_some(RUMORMILL)) {
+        protocols.find(name)?;
+        found.retain(|key| key.protocols.is_empty() || key.protocols.contains(&name));
+        if found.is_empty() {
+            return Err(Error::input(format!("no key of `{name}` matches `{word}`"))
+                .hint(format!("`rumormill keys --protocol {name}` lists its keys")));
+        }
+    }
+
     if args.json {
         return Ok(serde_json::to_string_pretty(&found).expect("keys are plain data") + "\n");
     }
@@ -89,12 +103,11 @@ pub(crate) fn text(args: &KeysArgs, protocols: &Protocols) -> Result<String, Err
     Ok(found.iter().map(lines).collect::<Vec<_>>().join("\n"))
 }
 
-/// One line per key, grouped by table. A key that several protocols have appears once.
+/// One line per key, grouped by table.
 fn overview(all: &[ScenarioKey]) -> String {
     let mut tables: Vec<(&str, Vec<&ScenarioKey>)> = Vec::new();
     for key in all {
         match tables.iter_mut().find(|(name, _)| *name == table(key)) {
-            Some((_, keys)) if keys.iter().any(|known| known.path == key.path) => {}
             Some((_, keys)) => keys.push(key),
             None => tables.push((table(key), vec![key])),
         }
@@ -104,14 +117,14 @@ fn overview(all: &[ScenarioKey]) -> String {
     for (name, keys) in tables {
         text += &format!("{}:\n", if name.is_empty() { "top level" } else { name });
         let width = keys.iter().map(|key| key.path.len()).max().unwrap_or(0);
-        for ScenarioKey { path, description, .. } in keys {
-            let first_sentence = description.split(". ").next().unwrap_or_default().trim_end_matches('.');
-            let line = format!("  {path:width$}  {first_sentence}");
+        for key in keys {
+            let line = format!("  {:width$}  {}", key.path, key.summary());
             text += &format!("{}\n", console::truncate_str(&line, line_width(), "…"));
         }
         text.push('\n');
     }
-    text + "Use `rumormill keys KEY` or `rumormill keys TABLE` for defaults and details.\n"
+    text + "Use `rumormill keys KEY` or `rumormill keys TABLE` for defaults and details, and\n\
+            `--protocol NAME` for the node keys of another protocol.\n"
 }
 
 fn lines(key: &ScenarioKey) -> String {
@@ -227,6 +240,7 @@ mod tests {
             text(
                 &KeysArgs {
                     word: Some(word.to_owned()),
+                    protocol: None,
                     all: false,
                     markdown: false,
                     json: false,
@@ -252,7 +266,8 @@ mod tests {
 
     #[test]
     fn the_overview_has_one_line_per_key() {
-        let all = keys(crate::standard_registry().protocols());
+        let mut all = keys(crate::standard_registry().protocols());
+        all.retain(|key| key.protocols.iter().all(|name| *name == RUMORMILL));
         let text = overview(&all);
         for key in &all {
             assert_eq!(text.matches(&format!("\n  {} ", key.path)).count(), 1, "{}", key.path);

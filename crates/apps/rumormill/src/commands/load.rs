@@ -6,7 +6,7 @@ use rumormill_load::{LoadTest, STATE_KEYS, with_defaults};
 use rumormill_node::SyncStrategy;
 use rumormill_protocol::{ParseNumberError, parse_number};
 use rumormill_results::Summary;
-use rumormill_scenario::{Matrix, ScenarioBuilder, Trace};
+use rumormill_scenario::{Matrix, RUMORMILL, ScenarioBuilder, ScenarioError, Trace};
 use rumormill_sweep::{Destination, counted};
 
 use crate::{
@@ -44,7 +44,7 @@ seeds. A step fails if it is invalid, misses a threshold or delivers writes more
 offered. A delivery is one value reaching one node. Faults and churn happen in the confirmation step,
 and need a threshold on convergence.
 
-By default, 100 real nodes run rumormill's own protocol with 1 kB random values. Simulated nodes get
+By default, 100 real nodes run delta-tree with 1 kB random values. Simulated nodes get
 network.rate=10mbit and cluster.cpu_per_packet=25us unless you set a link or CPU limit yourself.
 
 Where possible, the result identifies the bottleneck: a link, a CPU, the protocol, your threshold or
@@ -66,6 +66,13 @@ Exit codes:
         describe(
             "Initial write rate, in writes/s [default: 10]",
             "The rate is cluster-wide. For a per-writer rate, use a value such as 0.1/node.",
+        )
+    ),
+    mut_arg(
+        "sync",
+        describe(
+            "Sync strategies to test [default: delta-tree]",
+            "Unlike `run`, a load test defaults to the broadcast tree, whose low latency keeps the steps short.",
         )
     ),
     mut_arg(
@@ -142,11 +149,30 @@ pub(crate) fn run(args: &LoadArgs, registry: &Registry) -> Result<u8, Error> {
     measure_and_print(&test, &(comparison::header(variants) + note + &matrix.to_toml()), options, registry)
 }
 
-fn matrix(builder: ScenarioBuilder) -> Result<Matrix, Error> {
+/// Runs our node with the broadcast tree, unless the user or a node preset chose a strategy.
+fn default_to_tree(builder: &mut ScenarioBuilder) -> Result<(), ScenarioError> {
+    let protocol = builder.get("protocol").and_then(|name| name.as_str()).unwrap_or(RUMORMILL);
+    let is_ours = protocol == RUMORMILL || protocol == programs::protocol("rumormill-node");
+    let mut strategies = builder.capabilities().into_iter().filter_map(|(_, node)| node.sync);
+    if is_ours && strategies.all(|sync| sync.strategy == SyncStrategy::DEFAULT.name()) {
+        builder.set_defaults(&[&format!("node.sync={}", SyncStrategy::DELTA_TREE)])?;
+    }
+    Ok(())
+}
+
+fn matrix(mut builder: ScenarioBuilder) -> Result<Matrix, Error> {
+    // If all cases share the default, the saved scenario should name it, so that `run` uses it too.
+    if !builder.is_swept("protocol") && !builder.is_swept("node.preset") {
+        default_to_tree(&mut builder)?;
+    }
+
     let strategies = builder.values_of("node.sync");
     let has_full_state =
         strategies.iter().filter_map(|name| SyncStrategy::named(name)).any(SyncStrategy::sends_full_state);
-    let matrix = builder.into_matrix(|case| with_defaults(case, has_full_state))?;
+    let matrix = builder.into_matrix(|mut case| {
+        default_to_tree(&mut case)?;
+        with_defaults(case, has_full_state)
+    })?;
 
     if matrix.cases[0].scenario.repetitions > Some(1) {
         return Err(Error::input("`load` doesn't support `repetitions`")
@@ -201,9 +227,6 @@ impl LoadArgs {
         } else if options.backend.parallel.jobs.is_some() {
             Error::input("`load` doesn't support `--jobs`, because its steps run sequentially")
                 .hint("use `--threads` to speed up a simulation")
-        } else if options.price_per_gb.is_some() {
-            Error::input("`load` doesn't support `--price-per-gb`")
-                .hint("use `run --rate N --price-per-gb PRICE` for the cost at a single rate")
         } else {
             return Ok(());
         })
@@ -216,8 +239,8 @@ fn describe(summary: &'static str, details: &'static str) -> impl FnOnce(Arg) ->
 }
 
 fn hide_unsupported(arg: Arg) -> Arg {
-    let is_unsupported = ["clock", "resume", "all_metrics", "jobs", "price_per_gb", "repetitions"]
-        .contains(&arg.get_id().as_str());
+    let is_unsupported =
+        ["clock", "resume", "all_metrics", "jobs", "repetitions"].contains(&arg.get_id().as_str());
     if is_unsupported { arg.hide(true) } else { arg }
 }
 

@@ -72,7 +72,7 @@ pub(crate) struct NodeArgs {
     /// Takes IP addresses or DNS names. May be repeated or separated by commas.
     #[arg(long, value_name = "HOST:PORT", value_delimiter = ',', num_args = 1..)]
     join: Vec<String>,
-    /// Sync strategy, which must be the same on all nodes
+    /// Sync strategy, which must be the same on all nodes [default: delta]
     #[arg(long, value_name = "NAME", value_parser = values::sync_strategy)]
     sync: Option<SyncStrategy>,
     /// Dictionary from `zstd --train`, which must be the same on all nodes

@@ -21,7 +21,7 @@ Examples:
   rumormill report compare-300 --plot compare.svg
   rumormill report sizes --plot slide.png --title 'Deltas scale, and full state does not'
   rumormill report compare-300 --plot slide.pdf --chart bandwidth
-  rumormill report sweep --plot sweep.svg --metric duplicates,convergence-99
+  rumormill report sweep --plot sweep.svg --metric duplicates,time-to-99pct
   rumormill report settings --plot trade-off.svg --x bandwidth --y convergence-p99";
 
 pub(crate) const DETAILS: &str = "\

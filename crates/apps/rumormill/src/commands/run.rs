@@ -9,7 +9,7 @@ use crate::{cases::CaseOptions, exit_code::SUCCESS, sweep, terminal::output};
 pub(crate) const EXAMPLES: &str = "\
 Examples:
   rumormill run --nodes 100 --duration 30s --rate 100
-  rumormill run crash.toml --on sim --set network.loss=1%";
+  rumormill run crash.toml --on sim --loss 1%";
 
 pub(crate) const DETAILS: &str = "\
 More examples:
@@ -21,7 +21,7 @@ More examples:
   rumormill run --preset crash --on sim --protocol memberlist --set node.preset=consul
   rumormill run --preset join --nodes 300
   rumormill run --preset writes --clock real
-  rumormill run --preset writes --set network.latency=20ms --set network.loss=0.01
+  rumormill run --preset writes --latency 20ms --loss 1%
 
 The default scenario is the `services` workload, followed by a crash round unless there are faults or
 churn. A scenario file changes only the keys that it names. Comma-separated values run a sweep.
@@ -76,7 +76,7 @@ mod tests {
     #[test]
     fn too_much_state_for_real_time_needs_force() {
         let much = "run --preset idle --nodes 10 --set cluster.keys_per_node=1024 \
-                    --set cluster.value_bytes=65536 --set node.sync_interval=1ms";
+                    --set cluster.value_bytes=65536 --interval 1ms";
         let full = format!("{much} --set node.sync=full");
         assert_eq!(variant(&full).expect("it fits").scenario.clock(), Some(Clock::Stepped));
         let rejected = variant(&format!("{full} --clock real")).err();

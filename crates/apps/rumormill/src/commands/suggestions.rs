@@ -89,7 +89,7 @@ pub(super) fn explain(
             if let Some(hint) = suggest_variants(&word, line, registry)
                 .or_else(|| suggest_option(&word, command, parser, registry))
             {
-                // Drop clap's suggestion if it only shares a few letters, such as `--hosts` for `--loss`.
+                // Drop clap's suggestion if it only shares a few letters, such as `--writers` for `--jitter`.
                 let similar = context(ContextKind::SuggestedArg);
                 if !similar.starts_with(&word) && !word.starts_with(&similar) {
                     hints.clear();

@@ -65,6 +65,26 @@ pub(crate) struct ScenarioOptions {
     /// For a per-writer rate, use a value such as 0.1/node or 1/min/node. Sets `workload.writes_per_second`.
     #[arg(long, value_name = "N", allow_negative_numbers = true)]
     pub(crate) rate: Option<String>,
+    /// Time between gossip rounds, such as 200ms or 250ms,1s [default: 1s]
+    ///
+    /// Sets `node.sync_interval`.
+    #[arg(long, value_name = "TIME", allow_negative_numbers = true)]
+    pub(crate) interval: Option<String>,
+    /// Peers per gossip round, such as 3 or 1,2,4 [default: 1]
+    ///
+    /// Sets `node.fanout`.
+    #[arg(long, value_name = "N", allow_negative_numbers = true)]
+    pub(crate) fanout: Option<String>,
+    /// One-way network latency, such as 20ms or 1ms,50ms
+    ///
+    /// Sets `network.latency`.
+    #[arg(long, value_name = "TIME", allow_negative_numbers = true)]
+    pub(crate) latency: Option<String>,
+    /// Packet loss, such as 1% or 0,1%,5%
+    ///
+    /// Sets `network.loss`.
+    #[arg(long, value_name = "PERCENT", allow_negative_numbers = true)]
+    pub(crate) loss: Option<String>,
     /// Workload: services, heartbeats, config or blocks
     ///
     /// Each one models the data and writes of a real application, and other options override its settings.
@@ -74,7 +94,7 @@ pub(crate) struct ScenarioOptions {
     /// Generate JSON or random values, or read your own
     ///
     /// Pass JSON Lines, text lines or a JSON array of records, optionally compressed with gzip or zstd, or a
-    /// directory with one value per file. Sets `workload.values`.
+    /// directory with one value per file. The list json,random sweeps both. Sets `workload.values`.
     #[arg(long, value_name = "json|random|FILE")]
     pub(crate) values: Option<PathBuf>,
 
@@ -121,8 +141,8 @@ pub(crate) struct ScenarioOptions {
     pub(crate) seed: Option<String>,
     /// Set any scenario key (see `rumormill keys`)
     ///
-    /// For example, network.loss=1%, or stage.2.duration=5s for the second stage. A list such as
-    /// network.loss=0,1%,5% runs a parameter sweep. May be repeated.
+    /// For example, network.jitter=5ms, or stage.2.duration=5s for the second stage. A list such as
+    /// network.rate=1mbit,10mbit runs a parameter sweep. May be repeated.
     #[arg(long, value_name = "KEY=VALUE", value_parser = parse_setting)]
     pub(crate) set: Vec<String>,
 }
@@ -170,7 +190,7 @@ impl ScenarioOptions {
             set(builder, &format!("--set {setting}"), setting)?;
         }
 
-        self.apply_values(builder)?;
+        self.apply_values_file(builder)?;
         for NamedOption { option, key, value } in self.named_options() {
             match value {
                 // Sweep only `cluster.value_bytes`, which the write size defaults to.
@@ -191,6 +211,12 @@ impl ScenarioOptions {
             set_value_or_list(builder, &format!("--set {setting}"), setting)?;
         }
 
+        if self.interval.is_some() {
+            require_node_key(builder, "--interval", "sync_interval")?;
+        }
+        if self.fanout.is_some() {
+            require_node_key(builder, "--fanout", "fanout")?;
+        }
         for warning in builder.warnings() {
             output::print_warning(&warning);
         }
@@ -229,16 +255,14 @@ impl ScenarioOptions {
         self.set.iter().any(|setting| has_key(setting, key))
     }
 
-    /// The path passed to `--values`, unless it is `json` or `random`.
-    fn values_path(&self) -> Option<&Path> {
-        self.values.as_deref().filter(|path| !["json", "random"].map(Some).contains(&path.to_str()))
+    /// The value of `--values`, unless it is a path.
+    fn generated_values(&self) -> Option<String> {
+        let text = self.values.as_deref()?.to_str()?;
+        lists::items(text).iter().all(|item| ["json", "random"].contains(item)).then(|| text.to_owned())
     }
 
-    fn apply_values(&self, builder: &mut ScenarioBuilder) -> Result<(), Error> {
-        let Some(path) = self.values_path() else {
-            let kind = self.values.as_deref().and_then(Path::to_str);
-            return set_if_given(builder, "--values", "workload.values", kind);
-        };
+    fn apply_values_file(&self, builder: &mut ScenarioBuilder) -> Result<(), Error> {
+        let (Some(path), None) = (&self.values, self.generated_values()) else { return Ok(()) };
         if self.value_size.is_some() {
             return Err(Error::input("`--value-size` cannot be used with values from a file")
                 .hint("remove it, or use `--state-size` to set the amount of data per node"));
@@ -249,9 +273,10 @@ impl ScenarioOptions {
         builder.set_values(file).map_err(|error| Error::scenario(option, error))
     }
 
-    fn named_options(&self) -> [NamedOption; 10] {
+    fn named_options(&self) -> [NamedOption; 15] {
         let duration = self.duration.map(|duration| format_duration(duration).to_string());
         [
+            NamedOption { option: "--values", key: "workload.values", value: self.generated_values() },
             NamedOption { option: "--nodes", key: "cluster.nodes", value: self.nodes.clone() },
             NamedOption { option: "--topology", key: "topology", value: self.topology.clone() },
             NamedOption { option: "--seed", key: "seed", value: self.seed.clone() },
@@ -274,8 +299,40 @@ impl ScenarioOptions {
             },
             NamedOption { option: "--change", key: "workload.change", value: self.change.clone() },
             NamedOption { option: "--writers", key: "workload.writers", value: self.writers.clone() },
+            NamedOption { option: "--interval", key: "node.sync_interval", value: self.interval.clone() },
+            NamedOption { option: "--fanout", key: "node.fanout", value: self.fanout.clone() },
+            NamedOption { option: "--latency", key: "network.latency", value: self.latency.clone() },
+            NamedOption { option: "--loss", key: "network.loss", value: self.loss.clone() },
         ]
     }
+}
+
+/// Rejects an option whose `[node]` key none of the protocols has, and suggests those of their own keys that
+/// mention the option's name.
+fn require_node_key(builder: &ScenarioBuilder, option: &str, name: &str) -> Result<(), Error> {
+    let protocols = builder.protocol_names();
+    let mut declared = protocols.iter().flat_map(|protocol| builder.protocols().find(protocol));
+    if declared.any(|protocol| protocol.accepts_key(name)) {
+        return Ok(());
+    }
+
+    let protocol = builder.protocols().find(&protocols[0])?;
+    let word = option.trim_start_matches('-');
+    let is_similar = |name: &&str| {
+        name.contains(word)
+            || protocol.key(name).is_some_and(|key| key.summary().to_lowercase().contains(word))
+    };
+    let mut own: Vec<_> = protocol.key_names().filter(is_similar).collect();
+    if own.is_empty() {
+        own.extend(protocol.key_names());
+    }
+
+    let hint = match &own[..] {
+        [] => "remove it".to_owned(),
+        own => format!("use `--set` with one of its own keys: node.{}", own.join(", node.")),
+    };
+    Err(Error::input(format!("`{option}` sets `node.{name}`, which `{}` doesn't have", protocols[0]))
+        .hint(hint))
 }
 
 /// Catches `--set key value` before the value is mistaken for a scenario file.

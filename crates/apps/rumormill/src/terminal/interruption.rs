@@ -49,7 +49,7 @@ fn handle(first_at: &mut Option<Instant>, quiet: bool) {
 
     let was_requested = IS_REQUESTED.swap(true, Ordering::Relaxed);
     if !was_requested && !quiet {
-        output::print_note("interrupted, shutting down (press Ctrl-C again to exit immediately)");
+        output::print_note("interrupted, finishing up (press Ctrl-C again to exit without a result)");
     }
 }
 

@@ -14,7 +14,8 @@ pub(crate) fn bytes_add_up(row: &Value) -> TestCaseResult {
         prop_assert!(value >= 0.0, "{name} is {value}");
     }
 
-    let [wire, payload] = ["bandwidth", "payload"].map(|name| metric(row, name).expect("always measured"));
+    let [wire, payload] =
+        ["bandwidth-mean", "payload"].map(|name| metric(row, name).expect("always measured"));
     let by_type = metrics(row).filter(|(name, _)| name.starts_with("bandwidth-for-"));
     let sum = by_type.map(|(_, bytes)| bytes).sum();
     prop_assert!(is_close(sum, wire), "the message types add up to {sum} of {wire} B/s");
@@ -52,7 +53,14 @@ fn making_a_result_worse_never_turns_fail_into_pass() {
     check("worse", 3, scenarios(fixed, &[&menu, NODE, NETWORK]), |scenario| {
         let row = run(scenario)?.row();
         let mut failing = Vec::new();
-        for name in ["convergence", "convergence-p99", "delivery-max", "detection", "recovery", "catch-up"] {
+        for name in [
+            "convergence-p50",
+            "convergence-p99",
+            "delivery-max",
+            "detection-p50",
+            "recovery",
+            "catch-up-p50",
+        ] {
             let seconds = metric(&row, name).filter(|seconds| *seconds > 0.0);
             failing.extend(seconds.map(|seconds| format!("{name} < {:.3}ms", 900.0 * seconds)));
         }

@@ -17,7 +17,7 @@ pub(crate) type Menu<'a> = &'a [(&'a str, f64, &'a str)];
 pub(crate) const ANY: &str = "*";
 
 /// What every scenario starts from.
-pub(crate) const BASE: &str = "on = 'sim'; repetitions = 1; fidelity = 'message'; phases.crash_rounds = 0";
+pub(crate) const BASE: &str = "on = 'sim'; repetitions = 1; fidelity = 'message'; phases.crash_round = false";
 
 pub(crate) const NODE: Menu<'_> = &[
     ("node.sync", 0.85, ANY),

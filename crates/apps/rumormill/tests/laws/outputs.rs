@@ -14,10 +14,10 @@ const STATUSES: [(&str, i32); 4] = [("INVALID", 3), ("FAIL", 1), ("PASS", 0), ("
 
 /// The metrics that tables show unless they are zero, and their headings.
 const HEADINGS: [(&str, &str); 10] = [
-    ("bandwidth", "bandwidth sent per node"),
-    ("convergence", "convergence p50"),
+    ("bandwidth-mean", "bandwidth sent per node"),
+    ("convergence-p50", "convergence p50"),
     ("convergence-p99", "convergence p99"),
-    ("detection", "detection p50"),
+    ("detection-p50", "detection p50"),
     ("sustained", "sustained writes/s"),
     ("undelivered", "undelivered writes"),
     ("false-positives", "false positives"),

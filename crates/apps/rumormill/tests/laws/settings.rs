@@ -14,7 +14,7 @@ const SMALL: &str = "cluster.nodes = 12; workload.writes_per_second = 10
     workload.values = 'random'; phases.warm_up = '2s'; phases.measure = '5s'";
 
 /// These keys label or judge a result, choose its runs, need a file, or only matter to real hosts and programs.
-const EXEMPT: [&str; 11] = [
+const EXEMPT: [&str; 9] = [
     "workload.trace",
     "name",
     "zones.name",
@@ -24,8 +24,6 @@ const EXEMPT: [&str; 11] = [
     "clock",
     "network.real_loss_max",
     "network.congestion_control",
-    "cluster.connections",
-    "group.connections",
 ];
 
 /// An entry of `settings.toml`.
@@ -117,7 +115,7 @@ fn has_effect(before: &Outcome, after: &Outcome) -> bool {
     }
 
     // Real sockets don't guarantee that a run repeats exactly.
-    ["bandwidth", "convergence"].iter().any(|name| {
+    ["bandwidth-mean", "convergence-p50"].iter().any(|name| {
         let [old, new] = [before, after].map(|outcome| metric(&outcome.row(), name).expect("a metric"));
         (new / old - 1.0).abs() > 0.01
     })

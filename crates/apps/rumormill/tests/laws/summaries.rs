@@ -43,7 +43,7 @@ fn a_summary_agrees_with_its_runs() {
     let menu = [
         ("repetitions", 0.7, "2, 3"),
         ("thresholds", 0.5, &threshold),
-        ("phases.crash_rounds", 0.3, "1"),
+        ("phases.crash_round", 0.3, "true"),
         ("matrix.nodes", 0.3, "[4, 7]"),
         ("matrix.jitter", 0.2, "['0ms', '20ms']"),
         ("workload.writes_per_second", 1.0, "5, 30"),
@@ -57,9 +57,6 @@ fn a_summary_agrees_with_its_runs() {
         (scenarios(fixed, &[&menu]), select(&STRESSORS), strategies).prop_map(|(base, stressor, sync)| {
             let mut scenario = base.with(stressor);
             scenario.set("matrix.sync", sync);
-            if scenario.has("fault") {
-                scenario.set("phases.crash_rounds", 0);
-            }
             scenario
         });
     check("summaries", 6, scenarios, agrees_with_its_runs);
@@ -111,7 +108,7 @@ fn agrees_with_its_runs(scenario: &Scenario) -> TestCaseResult {
         aggregates(row, &runs)?;
         has_fair_ratio(&summary, row)?;
 
-        let status = match metric(row, "bandwidth") {
+        let status = match metric(row, "bandwidth-mean") {
             _ if !runs.iter().all(is_valid) => "INVALID",
             _ if !scenario.has("thresholds") => "OK",
             Some(..BANDWIDTH_LIMIT) => "PASS",
@@ -142,7 +139,9 @@ fn aggregates(row: &Value, runs: &[&Value]) -> TestCaseResult {
 
     let valid: Vec<_> = runs.iter().copied().filter(is_valid).collect();
     let runs = if valid.is_empty() { runs } else { &valid };
-    for name in ["bandwidth", "delivered", "convergence", "detection", "convergence-p99", "recovery"] {
+    for name in
+        ["bandwidth-mean", "delivered", "convergence-p50", "detection-p50", "convergence-p99", "recovery"]
+    {
         let values = values(runs, name);
         prop_assert_eq!(metric(row, name).is_none(), values.is_empty(), "{}", name);
         let Some(reported) = metric(row, name) else { continue };
@@ -185,7 +184,7 @@ fn has_fair_ratio(summary: &Value, row: &Value) -> TestCaseResult {
     let reported = row["relative"].as_f64();
     prop_assert_eq!(reported.is_some(), peers.len() > 1 && is_comparable(row) && is_comparable(baseline));
     if let Some(reported) = reported {
-        let [ours, theirs] = [row, baseline].map(|row| values(&runs_of(summary, row), "bandwidth"));
+        let [ours, theirs] = [row, baseline].map(|row| values(&runs_of(summary, row), "bandwidth-mean"));
         let ratios: Vec<_> = ours.iter().zip(theirs).map(|(ours, theirs)| ours / theirs).collect();
         prop_assert!(is_close(reported, mean(&ratios)), "{reported} for the ratios {ratios:?}");
     }

@@ -118,7 +118,7 @@ fn a_trace_of_uniform_writes_costs_as_much_as_their_rate() {
 
         let outcomes = [run(scenario)?, replay(scenario, &json_lines(&rows))?];
         let [expected, replayed] =
-            outcomes.map(|outcome| metric(&outcome.row(), "bandwidth").expect("traffic"));
+            outcomes.map(|outcome| metric(&outcome.row(), "bandwidth-mean").expect("traffic"));
         prop_assert!((replayed / expected - 1.0).abs() < 0.1, "{replayed} B/s instead of {expected} B/s");
         Ok(())
     });

@@ -131,5 +131,6 @@ fn bandwidth_by_seed(scenario: &Scenario) -> Result<Vec<f64>, TestCaseError> {
 
 /// Excludes handshakes. Neighbors rotate at fixed times, so their variance doesn't show across seeds.
 fn steady_bandwidth(row: &Value) -> f64 {
-    metric(row, "bandwidth").expect("traffic") - metric(row, "bandwidth-for-quic-handshake").unwrap_or(0.0)
+    metric(row, "bandwidth-mean").expect("traffic")
+        - metric(row, "bandwidth-for-quic-handshake").unwrap_or(0.0)
 }

@@ -39,7 +39,7 @@ fn a_sweep_of_settings_names_the_cheapest_row_that_passes() {
 fn a_row_that_lost_data_is_never_the_answer() {
     let directory = tempfile::tempdir().expect("a temporary directory");
     let dir = directory.path();
-    let sweep = "run --sync delta --set node.sync_interval=200ms,20s --set phases.cool_down=3s --set phases.crash_rounds=0 \
+    let sweep = "run --sync delta --set node.sync_interval=200ms,20s --set phases.cool_down=3s --set phases.crash_round=false \
                  --repetitions 1";
 
     let text = run(dir, &format!("{sweep} --threshold bandwidth<1MB/s"), 0);

@@ -282,7 +282,6 @@ fn the_name_of_a_program_is_not_a_protocol() {
         &["--program redis-cluster"],
     );
     assert_rejected(&["run", "serf"], &["--program serf"]);
-    assert_rejected(&["compare", "--protocol", "libp2p,foca"], &["--program libp2p-gossipsub"]);
 }
 
 #[cfg(all(feature = "programs", target_os = "linux"))]

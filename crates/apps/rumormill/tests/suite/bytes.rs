@@ -69,7 +69,7 @@ fn measured(arguments: &str) -> String {
         let name = variant["labels"]["variant"].as_str().expect("a name");
         lines += &format!("{arguments}: {name}\n");
 
-        let totals = ["bandwidth", "payload", "boot-bytes"]
+        let totals = ["bandwidth-mean", "payload", "boot-bytes"]
             .map(|name| (name, variant["metrics"][name].as_f64().unwrap_or(0.0)));
         for (name, bytes) in totals.into_iter().chain(bandwidth_by_type(&variant)) {
             if bytes != 0.0 {

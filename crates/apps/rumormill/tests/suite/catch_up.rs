@@ -28,8 +28,8 @@ fn a_join_transfers_the_state_at_the_link_rate() {
         {
             let options = format!("{backend} {variant} --set network.rate={mbit}mbit");
             let result = catch_up(JOIN, &options);
-            let bytes = count(&result["metrics"]["catch-up-bytes"]);
-            let time_us = micros(&result["metrics"]["catch-up"]);
+            let bytes = count(&result["metrics"]["catch-up-bytes-p50"]);
+            let time_us = micros(&result["metrics"]["catch-up-p50"]);
             let transfer_us = STATE_BYTES * 8 / mbit;
 
             // Headers, acknowledgments and handshakes come on top of the state.
@@ -42,7 +42,7 @@ fn a_join_transfers_the_state_at_the_link_rate() {
 #[test]
 fn the_state_counts_on_a_network_without_latency() {
     let result = catch_up(JOIN, "--on sim --fidelity message --set network.latency=0s");
-    assert!(count(&result["metrics"]["catch-up-bytes"]) >= STATE_BYTES, "{result}");
+    assert!(count(&result["metrics"]["catch-up-bytes-p50"]) >= STATE_BYTES, "{result}");
 }
 
 #[test]

@@ -25,13 +25,13 @@ fn ratios_compare_catch_up_bytes_whatever_the_duration() {
     for (preset, tripled) in [("new-node", "15s"), ("outage", "2m"), ("partition", "2m")] {
         let arguments = format!("{COMPARE} --preset {preset} --nodes 6");
         let short = summarize(dir, &arguments);
-        let [full, delta] = metric(&short, "catch-up-bytes");
+        let [full, delta] = metric(&short, "catch-up-bytes-p50");
         let ratio = short["headline"]["ratio"].as_f64().expect("a headline");
         assert!((ratio * delta / full - 1.0).abs() < 0.01, "{preset}: {ratio} vs. {full} / {delta}");
         assert_eq!(short["rows"][0]["relative"], ratio, "{preset}");
 
         let long = summarize(dir, &format!("{arguments} --duration {tripled}"));
-        for name in ["catch-up", "catch-up-bytes"] {
+        for name in ["catch-up-p50", "catch-up-bytes-p50"] {
             assert_eq!(metric(&long, name), metric(&short, name), "{preset}: {name}");
         }
         assert_eq!(summarize(dir, "compare out/scenario.toml")["headline"], long["headline"], "{preset}");
@@ -42,9 +42,9 @@ fn ratios_compare_catch_up_bytes_whatever_the_duration() {
 fn ratios_compare_bandwidth_unless_every_point_is_a_single_catch_up() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     for (options, expected) in [
-        ("--nodes 2,5", "catch-up-bytes"),
-        ("--nodes 5 --rate 0,5", "catch-up-bytes"),
-        ("--nodes 5 --rate 0,5 --set fault.nodes=2", "bandwidth"),
+        ("--nodes 2,5", "catch-up-bytes-p50"),
+        ("--nodes 5 --rate 0,5", "catch-up-bytes-p50"),
+        ("--nodes 5 --rate 0,5 --set fault.nodes=2", "bandwidth-mean"),
     ] {
         let summary = summarize(dir.path(), &format!("{COMPARE} --preset new-node {options}"));
         assert_eq!(summary["ratio_metric"], expected, "{options}");
@@ -56,7 +56,7 @@ fn a_simulated_node_fetches_thousands_of_keys_as_fast_as_a_real_one() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let arguments = "compare --on sim,local --preset new-node -n 3 --state-size 300kB --repetitions 1";
     let summary = summarize(dir.path(), arguments);
-    for name in ["catch-up", "catch-up-bytes"] {
+    for name in ["catch-up-p50", "catch-up-bytes-p50"] {
         let [simulated, real] = metric(&summary, name);
         assert!((simulated / real - 1.0).abs() < 0.2, "{name}: {simulated} vs. {real}");
     }
@@ -69,7 +69,7 @@ fn the_rate_determines_how_many_writes_a_node_misses() {
     let summary = summarize(dir.path(), sweep);
     assert_eq!([0, 1].map(|row| summary["rows"][row]["samples"]["writes"].as_u64()), [Some(10), Some(1_000)]);
 
-    let [few, many] = metric(&summary, "catch-up-bytes");
+    let [few, many] = metric(&summary, "catch-up-bytes-p50");
     assert!(few < many, "{few} vs. {many}");
 }
 

@@ -317,7 +317,7 @@ nodes = 4
         assert_eq!(churn["samples"]["restart-missing"]["observed"], 4, "{protocol}: {churn}");
 
         // Detection takes less than half of the 2-minute downtime, and rejoining a few seconds.
-        assert!(number(&churn["metrics"]["restart-missing"]) > 60.0, "{protocol}: {churn}");
+        assert!(number(&churn["metrics"]["restart-missing-p50"]) > 60.0, "{protocol}: {churn}");
         assert!(number(&churn["metrics"]["restart-missing-max"]) < 129.5, "{protocol}: {churn}");
     }
 
@@ -443,7 +443,7 @@ nodes = [1]
         assert!((8_000_000..13_000_000).contains(&micros(&data)), "{options:?}: {data}");
     }
 
-    let data = run(dir.path(), SCENARIO, &["--protocol", "foca"])["metrics"]["catch-up"].take();
+    let data = run(dir.path(), SCENARIO, &["--protocol", "foca"])["metrics"]["catch-up-p50"].take();
     assert!(data.is_null(), "foca keeps no state: {data}");
 }
 

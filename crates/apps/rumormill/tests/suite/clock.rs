@@ -11,8 +11,8 @@ use crate::{
     },
 };
 
-const BANDWIDTH: &str = "/metrics/bandwidth";
-const CONVERGENCE: &str = "/metrics/convergence";
+const BANDWIDTH: &str = "/metrics/bandwidth-mean";
+const CONVERGENCE: &str = "/metrics/convergence-p50";
 
 /// The relative difference of a metric between two runs.
 fn difference(runs: &[Value], path: &str) -> f64 {
@@ -34,7 +34,7 @@ fn stepped_nodes_agree_with_simulated_packets() {
             (&both[0]["conditions"]["clock"], &both[1]["conditions"]["clock"]),
             (&Value::Null, &"stepped".into())
         );
-        for metric in [BANDWIDTH, CONVERGENCE, "/metrics/detection"] {
+        for metric in [BANDWIDTH, CONVERGENCE, "/metrics/detection-p50"] {
             assert!(difference(&both, metric) < 0.02, "{network}: {metric}");
         }
     }

@@ -47,7 +47,7 @@ fn real_nodes_have_the_same_writes_and_crashes_in_all_variants() {
         assert_eq!(variant["metrics"]["failures"], 1.0);
         assert_eq!(variant["metrics"]["writes"], 30.0);
 
-        let [payload, wire] = ["payload", "bandwidth"].map(|name| number(&variant["metrics"][name]));
+        let [payload, wire] = ["payload", "bandwidth-mean"].map(|name| number(&variant["metrics"][name]));
         assert!(0.0 < payload && payload < wire);
         let sum: f64 = bandwidth_by_type(variant).iter().map(|(_, rate)| rate).sum();
         assert!(is_near(sum, wire, 1e-6), "message types add up to {sum}, but the wire carried {wire}");
@@ -72,7 +72,7 @@ fn simulated(options: &str) -> Vec<Value> {
 }
 
 fn bandwidth(variant: &Value) -> f64 {
-    number(&variant["metrics"]["bandwidth"])
+    number(&variant["metrics"]["bandwidth-mean"])
 }
 
 /// Models push-pull gossip over four random rings, where each node syncs with one neighbor per second.
@@ -114,9 +114,9 @@ fn the_periodic_variants_converge_like_a_model_of_push_and_pull() {
     for nodes in [100, 400] {
         let expected = push_pull_seconds(nodes);
         let small = "--values random --value-size 8B --state-size 8B --rate 5 --duration 10s --set \
-            phases.crash_rounds=0";
+            phases.crash_round=false";
         for variant in simulated(&format!("--sync full,digest,delta --nodes {nodes} {small}")) {
-            let seconds = number(&variant["metrics"]["convergence"]);
+            let seconds = number(&variant["metrics"]["convergence-p50"]);
             assert!(
                 is_near(seconds, expected, 0.075),
                 "{nodes} nodes, {}: {seconds} for {expected}",
@@ -128,7 +128,8 @@ fn the_periodic_variants_converge_like_a_model_of_push_and_pull() {
 
 #[test]
 fn full_state_crosses_a_link_in_both_directions_and_only_pushed_values_arrive_twice() {
-    let options = "--sync full,delta,delta-push --values random --duration 10s --set phases.crash_rounds=0";
+    let options =
+        "--sync full,delta,delta-push --values random --duration 10s --set phases.crash_round=false";
     let [full, delta, push] = &simulated(options)[..] else { panic!("three variants") };
     // 100 nodes have 8 values of 128 B each.
     assert!(is_near(bandwidth(full), 2.0 * 102_400.0, 0.15), "{}", bandwidth(full));
@@ -143,7 +144,7 @@ fn full_state_crosses_a_link_in_both_directions_and_only_pushed_values_arrive_tw
 #[test]
 #[ignore = "slow: runs several comparisons"]
 fn the_ratio_depends_neither_on_the_seed_nor_on_a_longer_warm_up() {
-    let small = "--nodes 20 --duration 30s --set phases.crash_rounds=0";
+    let small = "--nodes 20 --duration 30s --set phases.crash_round=false";
     let baseline = simulated(small);
     for options in ["--seed 2", "--seed 3", "--set phases.warm_up=60s"] {
         for (other, baseline) in simulated(&format!("{small} {options}")).iter().zip(&baseline) {
@@ -161,7 +162,7 @@ fn the_ratio_depends_neither_on_the_seed_nor_on_a_longer_warm_up() {
 fn the_crash_round_changes_only_detection() {
     let run = |options: &str| simulated(&format!("--sync delta-tree {options}")).remove(0);
     let with_rounds = run("");
-    let without = run("--set phases.crash_rounds=0");
+    let without = run("--set phases.crash_round=false");
     for block in ["bandwidth", "convergence", "churn", "consistency"] {
         assert_eq!(with_rounds[block], without[block], "{block}");
     }
@@ -173,7 +174,7 @@ fn the_crash_round_changes_only_detection() {
 fn each_variant_survives_writes_at_twice_link_capacity() {
     let overload =
         "--nodes 6 --values random --value-size 1kB --state-size 64kB --rate 250 --set network.rate=1mbit";
-    let phases = "--duration 10s --set phases.cool_down=10m --set phases.crash_rounds=0";
+    let phases = "--duration 10s --set phases.cool_down=10m --set phases.crash_round=false";
     for variant in simulated(&format!("--sync full,digest,delta,delta-push {overload} {phases}")) {
         assert_eq!(variant["metrics"]["undelivered"], 0.0, "{}", variant["labels"]["variant"]);
         assert_eq!(variant["metrics"]["false-positives"], 0.0, "{}", variant["labels"]["variant"]);
@@ -206,7 +207,7 @@ fn repetitions_keep_the_ratio_and_merge_their_histograms() {
 #[test]
 fn a_digest_after_a_warm_boot_has_the_entropy_of_an_hour_of_writes() {
     let [digest] = &simulated(
-        "--sync digest --nodes 1000 --set workload.writes_per_second=0 --set phases.crash_rounds=0 \
+        "--sync digest --nodes 1000 --set workload.writes_per_second=0 --set phases.crash_round=false \
          --seconds 3 --set cluster.age=1h",
     )[..] else {
         panic!("one variant")
@@ -223,8 +224,8 @@ fn a_digest_after_a_warm_boot_has_the_entropy_of_an_hour_of_writes() {
 #[test]
 #[ignore = "slow: runs several comparisons"]
 fn tripling_the_default_duration_does_not_change_bandwidth() {
-    let baseline = simulated("--nodes 40 --set phases.crash_rounds=0");
-    let long = simulated("--nodes 40 --set phases.crash_rounds=0 --duration 105s");
+    let baseline = simulated("--nodes 40 --set phases.crash_round=false");
+    let long = simulated("--nodes 40 --set phases.crash_round=false --duration 105s");
     for (baseline, long) in baseline.iter().zip(&long) {
         assert!(is_near(bandwidth(baseline), bandwidth(long), 0.02), "{}", baseline["labels"]["variant"]);
     }
@@ -244,11 +245,11 @@ fn a_row_is_the_same_alone_in_a_comparison_and_in_a_sweep() {
     let compared = &default_rows("compare --nodes 12 --rate 1")[2];
     let swept = &default_rows("run --sync delta --nodes 5,12 --rate 20,1")[3];
 
-    for metric in ["bandwidth", "convergence", "convergence-max", "writes"] {
+    for metric in ["bandwidth-mean", "convergence-p50", "convergence-max", "writes"] {
         assert!(alone["metrics"][metric].is_number(), "{metric}");
         assert_eq!([&compared["metrics"][metric], &swept["metrics"][metric]], [&alone["metrics"][metric]; 2]);
     }
-    assert_eq!(compared["metrics"]["detection"], alone["metrics"]["detection"]);
+    assert_eq!(compared["metrics"]["detection-p50"], alone["metrics"]["detection-p50"]);
     assert_eq!([alone, compared, swept].map(|row| row["samples"]["crashes"].clone()), [3, 3, 3]);
 }
 

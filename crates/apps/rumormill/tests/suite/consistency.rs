@@ -188,7 +188,7 @@ fn consistency_check_works_in_single_and_multi_process_runs() {
     let dir = TempDir::new().expect("a directory");
     for backend in ["--clock stepped", "--on local --processes 2"] {
         let options = "--nodes 4 --seconds 1 --set workload.writes_per_second=10 --set phases.warm_up=500ms \
-            --set phases.crash_rounds=0";
+            --set phases.crash_round=false";
         let ended = output(dir.path(), &format!("run {backend} {options} --overwrite --out out"));
         assert!(matches!(ended.status.code(), Some(0 | 3)), "{ended:?}");
         assert!(is_intact(&result(&dir.path().join("out"))), "{backend}");

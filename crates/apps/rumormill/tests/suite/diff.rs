@@ -97,7 +97,7 @@ impl Protocol for HeavierNode {
     }
 }
 
-const BANDWIDTH: &str = "bandwidth";
+const BANDWIDTH: &str = "bandwidth-mean";
 
 const WRITES: &str =
     "run --preset writes --nodes 40 --seconds 15 --set workload.write_bytes=256 --on sim --quiet --overwrite";

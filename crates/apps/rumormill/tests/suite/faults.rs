@@ -102,7 +102,7 @@ fn several_runs_have_the_same_metrics_as_one() {
 
     for options in ["", "--repetitions 3"] {
         let summary = summarize(scenario, options);
-        for name in ["recovery", "restart-missing"] {
+        for name in ["recovery", "restart-missing-p50"] {
             assert!(metric(&summary, name) > 0.0, "{name} {options}");
             assert!(!is_lower_bound(&summary, name), "{name} {options}");
         }

@@ -21,11 +21,11 @@ fn the_default_agrees_with_stepped_nodes_on_difficult_networks() {
         "--rate 200 --set network.loss=1% --set network.latency=40ms --duration 5s",
         "--rate 2 --set fault=[{at='1s',kind='partition',nodes=1,for='30s'}] --duration 35s",
     ] {
-        let compare = "compare --on sim,local --nodes 10 --repetitions 1 --set phases.crash_rounds=0";
+        let compare = "compare --on sim,local --nodes 10 --repetitions 1 --set phases.crash_round=false";
         let both = measure(dir.path(), &format!("{compare} {options}"));
         assert_eq!(both[0]["conditions"]["fidelity"], "quic", "{options}");
 
-        for (path, tolerance) in [("/metrics/bandwidth", 0.1), ("/metrics/convergence", 0.2)] {
+        for (path, tolerance) in [("/metrics/bandwidth-mean", 0.1), ("/metrics/convergence-p50", 0.2)] {
             let [simulated, real] =
                 [0, 1].map(|index| both[index].pointer(path).and_then(Value::as_f64).expect("a number"));
             assert!((simulated / real - 1.0).abs() < tolerance, "{options}: {path}: {simulated} vs. {real}");

@@ -139,7 +139,7 @@ fn a_protocol_that_needs_no_catch_up_passes_the_diff() {
         run(dir, &format!("run --on sim -n 10 -d 15s --rate 0.5 {pause} --sync {sync} --out {sync}"), 0);
     }
 
-    let has_catch_up = |out| summary(&dir.join(out))["rows"][0]["metrics"].get("catch-up").is_some();
+    let has_catch_up = |out| summary(&dir.join(out))["rows"][0]["metrics"].get("catch-up-p50").is_some();
     assert!(has_catch_up("full") && !has_catch_up("delta-tree"));
     normalized_stdout(&mut command(dir, "diff full delta-tree"), 0);
 }
@@ -290,7 +290,7 @@ fn three_runs_show_a_regression_in_what_a_preset_measures() {
     let dir = directory.path();
     for (options, slower, metric) in [
         ("--preset versions", "suspicion_mult=6", "detection-mean"),
-        ("--preset churn --protocol memberlist -n 24 --rate 0", "gossip_interval=3s", "join-propagation"),
+        ("--preset churn --protocol memberlist -n 24 --rate 0", "gossip_interval=3s", "join-propagation-p50"),
         ("--preset join --protocol memberlist -n 24 --rate 0", "gossip_interval=3s", "boot"),
     ] {
         run(dir, &format!("run --on sim {options} --out old"), 0);

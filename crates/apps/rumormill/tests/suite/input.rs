@@ -33,7 +33,7 @@ fn replayed_writes_cost_as_much_as_the_same_rate() {
         ["workload = { writers = 1, writes_per_second = 20 }", &format!("write = [{entries}]")].map(
             |writes| {
                 simulate(dir.path(), &format!("{common}{writes}"), "--sync delta --value-size 1kB");
-                metric(dir.path(), "bandwidth")
+                metric(dir.path(), "bandwidth-mean")
             },
         );
     assert!((replay / rate - 1.0).abs() < 0.1, "{replay} instead of {rate} B/s");
@@ -179,7 +179,7 @@ fn a_ratio_is_withheld_if_repeated_values_halve_it() {
         assert!(codes(&summary).contains(&"repeated-values"), "{count} values");
         assert_eq!(summary["headline"].is_object(), has_ratio, "{count} values");
 
-        let [full, delta] = [0, 1].map(|row| summary["rows"][row]["metrics"]["bandwidth"].as_f64());
+        let [full, delta] = [0, 1].map(|row| summary["rows"][row]["metrics"]["bandwidth-mean"].as_f64());
         let ratio = full.expect("a bandwidth") / delta.expect("a bandwidth");
         assert_eq!(ratio > true_ratio / 2.0, has_ratio, "{ratio} instead of {true_ratio}");
     }

@@ -1,4 +1,4 @@
-//! An interrupted run saves its measurements and is marked as invalid.
+//! An interrupted run saves its measurements and is marked as stopped.
 
 use std::{
     fs,
@@ -15,7 +15,7 @@ use serde_json::Value;
 
 use crate::{
     process::{ChildGuard, clean_command, is_running, parse_pid},
-    support::{binary, codes, result, summary},
+    support::{binary, codes, normalized_stdout, number, raw_command, result, summary, text},
 };
 
 /// A run that only ends when it is interrupted.
@@ -63,12 +63,13 @@ fn interrupt_in(phase: &str, signals: &[Signal]) -> (Option<i32>, Value) {
     let scenario = fs::read_to_string(dir.path().join("result/scenario.toml")).expect("it is saved");
     assert!(scenario.contains("nodes = 10"), "{scenario}");
     let out = dir.path().join("result");
-    assert_eq!(summary(&out)["status"], "INVALID");
+    assert_ne!(summary(&out)["status"], "OK");
     (code, result(&out))
 }
 
 fn assert_interrupted(result: &Value) {
-    assert_eq!(result["verdict"], "invalid");
+    // A busy test machine can saturate a run in real time.
+    assert!(["stopped", "saturated"].contains(&text(&result["verdict"])), "{result}");
     assert!(codes(result).contains(&"interrupted"), "{result}");
 }
 
@@ -86,6 +87,7 @@ fn finished_measurements_are_saved_and_other_variants_skipped() {
 #[test]
 fn a_run_can_be_interrupted_during_the_boot() {
     let (code, result) = interrupt_in("phase=boot", &[Signal::TERM]);
+    assert!(result["metrics"].get("bandwidth-mean").is_none(), "{result}");
     assert_eq!(code, Some(3));
     assert_interrupted(&result);
 }
@@ -177,4 +179,47 @@ fn a_signal_interrupts_a_stepped_run() {
     run.signal(Signal::INT);
     lines.for_each(drop);
     assert_eq!(run.wait().expect("the process was spawned").code(), Some(3));
+}
+
+/// Interrupts a simulation as early as possible after it has measured a minute, and returns its summary.
+fn stop_after_a_minute(dir: &Path, line: &str) -> Value {
+    for attempt in 0.. {
+        let _ = fs::remove_dir_all(dir.join("stopped"));
+        let mut run = begin(dir, &Vec::from_iter(line.split(' ').chain(["-v", "-d=24h", "--out=stopped"])));
+        let mut lines = BufReader::new(run.stderr.take().expect("stderr is piped")).lines();
+        assert!(lines.any(|line| line.expect("text").contains("phase=measure")), "the run exited early");
+        thread::sleep(Duration::from_millis(300 << attempt));
+        run.signal(Signal::INT);
+        lines.for_each(drop);
+        assert_eq!(run.wait().expect("the process was spawned").code(), Some(3));
+
+        if number(&result(&dir.join("stopped"))["conditions"]["measured_seconds"]) > 60.0 {
+            break;
+        }
+    }
+    summary(&dir.join("stopped"))
+}
+
+#[test]
+fn a_stopped_run_has_the_figures_of_a_shorter_one_but_passes_no_gate() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let dir = dir.path();
+    let line = "run --on=sim --nodes=20 --runs=1 --threshold=bandwidth<1MB/s";
+    let stopped = stop_after_a_minute(dir, line);
+    assert_eq!(stopped["status"], "STOPPED");
+    assert_eq!(stopped["thresholds"][0]["passed"], false);
+
+    let row = &stopped["rows"][0];
+    assert!(row.get("invalid").is_none() && row.get("lower_bounds").is_none(), "{row}");
+    assert_eq!([&row["metrics"]["undelivered"], &row["metrics"]["diverged"]], [0.0, 0.0]);
+
+    let seconds = number(&row["conditions"]["measured_seconds"]).round();
+    normalized_stdout(&mut raw_command(dir, &format!("{line} -d {seconds} --out whole")), 0);
+    let whole = result(&dir.join("whole"));
+    for name in ["bandwidth-mean", "convergence-mean", "delivered", "duplicates", "state", "state-changes"] {
+        let ratio = number(&row["metrics"][name]) / number(&whole["metrics"][name]);
+        assert!((ratio - 1.0).abs() < 0.05, "{name}: {ratio}");
+    }
+
+    normalized_stdout(&mut raw_command(dir, "diff stopped stopped"), 3);
 }

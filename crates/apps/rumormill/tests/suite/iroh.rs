@@ -15,7 +15,7 @@ fn every_write_reaches_every_node_and_a_seed_repeats() {
     assert_eq!(count(&metrics["undelivered"]), 0);
 
     // Each write carries 1 kB to the 19 other nodes.
-    assert!(number(&metrics["bandwidth"]) > 1_000.0 * 19.0 / 20.0, "{metrics}");
+    assert!(number(&metrics["bandwidth-mean"]) > 1_000.0 * 19.0 / 20.0, "{metrics}");
     assert_eq!(measure(dir.path(), arguments)[0]["event_hash"], first["event_hash"]);
 }
 

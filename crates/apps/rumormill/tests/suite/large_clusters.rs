@@ -38,7 +38,8 @@ fn the_backend_depends_only_on_the_command() {
 fn a_sweep_simulates_all_rows_of_its_large_points() {
     let directory = tempfile::tempdir().expect("a temporary directory");
     let dir = directory.path();
-    let options = "--nodes 4,301 --sync full,delta --duration 2s --repetitions 1 --set phases.crash_rounds=0";
+    let options =
+        "--nodes 4,301 --sync full,delta --duration 2s --repetitions 1 --set phases.crash_round=false";
 
     let text = normalized_stdout(&mut command(dir, &format!("compare {options} --quiet --out first")), 0);
     for part in ["4 real nodes", "301 simulated nodes", "--on local"] {

@@ -58,24 +58,6 @@ fn repetitions_have_a_narrow_table_without_empty_rows() {
 }
 
 #[test]
-fn the_monthly_cost_and_the_cross_zone_traffic_cover_the_same_seconds() {
-    let dir = tempfile::tempdir().expect("a temporary directory");
-    let zones =
-        "--preset writes --nodes 12 --duration 40s --set topology=three-zones --set price_per_gb=0.02";
-    let partition = r#"--set fault=[{at="5s",kind="partition",nodes="zone:c",for="15s"}]"#;
-
-    for fault in ["", partition] {
-        let (text, variant) = run(dir.path(), &format!("{zones} {fault}"));
-        assert!(text.contains("cost/month"), "{text}");
-
-        let gigabytes = variant["metrics"]["bandwidth-cross-zone"].as_f64().expect("a number") / 1e9;
-        let cost = variant["metrics"]["cost-cross-zone"].as_f64().expect("a cost");
-        let expected = gigabytes / 40.0 * 730.0 * 3_600.0 * 0.02;
-        assert!((cost / expected - 1.0).abs() < 1e-9, "{cost} instead of {expected}");
-    }
-}
-
-#[test]
 fn the_warning_about_handshakes_has_their_measured_fraction() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let (text, variant) = run(dir.path(), "--preset crash --nodes 50 --sync rumor --set fault.nodes=20");
@@ -87,7 +69,8 @@ fn the_warning_about_handshakes_has_their_measured_fraction() {
     .assert_eq(&messages(&variant, "handshake-overhead"));
 
     let metrics = &variant["metrics"];
-    let fraction = percent(number(&metrics["bandwidth-for-quic-handshake"]) / number(&metrics["bandwidth"]));
+    let fraction =
+        percent(number(&metrics["bandwidth-for-quic-handshake"]) / number(&metrics["bandwidth-mean"]));
     let on_one_line = text.split_whitespace().collect::<Vec<_>>().join(" ");
     assert!(on_one_line.contains(&fraction), "{text}");
 }
@@ -186,7 +169,7 @@ fn all_metrics_show_a_node_that_sends_much_more_than_the_others() {
     assert!(unwrapped.contains("bandwidth-node-max") || unwrapped.contains(metric.description), "{text}");
     assert!(
         variant["metrics"]["bandwidth-node-max"].as_f64()
-            > variant["metrics"]["bandwidth"].as_f64().map(|mean| 5.0 * mean),
+            > variant["metrics"]["bandwidth-mean"].as_f64().map(|mean| 5.0 * mean),
         "{variant}"
     );
 }

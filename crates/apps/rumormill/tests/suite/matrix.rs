@@ -76,7 +76,7 @@ fn a_file_changes_only_the_keys_that_it_names() {
 
     let fixed = printed("write = [{ at = '1s' }]", "run file.toml");
     assert_eq!(fixed["workload"]["writes_per_second"].as_float(), Some(0.0));
-    assert_eq!(fixed["phases"]["crash_rounds"].as_integer(), Some(1));
+    assert_eq!(fixed["phases"]["crash_round"].as_integer(), Some(1));
 }
 
 #[test]

@@ -9,7 +9,7 @@ fn measure(scenario: &str) -> Value {
 }
 
 fn mean_bandwidth(variant: &Value) -> f64 {
-    variant["metrics"]["bandwidth"].as_f64().expect("a number")
+    variant["metrics"]["bandwidth-mean"].as_f64().expect("a number")
 }
 
 #[test]
@@ -27,7 +27,7 @@ fn a_pause_of_7_s_is_survived_and_a_crash_is_known_after_9_s_at_each_size() {
     for nodes in [50, 500] {
         let crashes = "[[fault]]\nat = '0s'\nkind = 'crash'\nnodes = 15\nover = '60s'";
         let variant = measure(&format!("cluster.nodes = {nodes}\nphases.measure = '80s'\n{crashes}"));
-        let median_us = micros(&variant["metrics"]["detection"]);
+        let median_us = micros(&variant["metrics"]["detection-p50"]);
         assert!((7_000_000..9_000_000).contains(&median_us), "{nodes} nodes: {median_us} µs");
     }
 }
@@ -43,7 +43,7 @@ fn an_overloaded_cluster_raises_no_suspicions_and_catches_up() {
         phases.cool_down = '60s'",
     );
 
-    assert!(micros(&variant["metrics"]["convergence"]) > 5_000_000, "the cluster is overloaded");
+    assert!(micros(&variant["metrics"]["convergence-p50"]) > 5_000_000, "the cluster is overloaded");
     assert_eq!(count(&variant["metrics"]["false-suspicions"]), 0);
     assert_eq!(count(&variant["details"]["transport"]["uplink_drops"]), 0, "no queue overflows");
     assert_eq!(count(&variant["metrics"]["undelivered"]), 0);

@@ -239,11 +239,15 @@ fn a_killed_run_leaves_no_processes_and_the_next_one_removes_its_files() {
 #[ignore = "requires privileges and extra packages; run by .ci/run"]
 fn standalone_nodes_send_as_much_as_simulated_ones() {
     let dir = tempfile::tempdir().expect("a temporary directory");
-    let options = "--sync full --nodes 4 --duration 6s --runs 1 --values random --set phases.crash_rounds=0";
+    let options =
+        "--sync full --nodes 4 --duration 6s --runs 1 --values random --set phases.crash_round=false";
     let [real, simulated] = ["--program rumormill-node", "--on sim"]
         .map(|nodes| measure(dir.path(), &format!("{options} {nodes}"))["metrics"].take());
 
-    assert!((0.85..1.15).contains(&(number(&real["bandwidth"]) / number(&simulated["bandwidth"]))), "{real}");
+    assert!(
+        (0.85..1.15).contains(&(number(&real["bandwidth-mean"]) / number(&simulated["bandwidth-mean"]))),
+        "{real}"
+    );
     assert!(number(&real["writes"]) > 0.0 && number(&real["undelivered"]) == 0.0, "{real}");
     assert!(number(&real["cpu-per-node"]) > 0.0 && number(&real["memory-per-node"]) > 1e6, "{real}");
 }

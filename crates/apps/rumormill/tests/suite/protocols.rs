@@ -292,7 +292,7 @@ fn simulated_nomad_bandwidth_matches_real_servers() {
         let cluster = ["run", "--protocol", "memberlist", "--nodes", "20", "--set", "cluster.boot=join"];
         let nomad = ["--set", "node={preset='wan', serf=true, tags='nomad', name='n{}.global'}"];
         let metrics = &results(&[&cluster[..], &nomad, options].concat())[0]["metrics"];
-        let all = number(&metrics["bandwidth"]);
+        let all = number(&metrics["bandwidth-mean"]);
         (all, all - number(&metrics["tcp"]))
     };
 

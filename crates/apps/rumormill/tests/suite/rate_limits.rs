@@ -33,7 +33,7 @@ cool_down = "5s"
 fn wire(variant: &Value) -> f64 {
     let categories = bandwidth_by_type(variant);
     let parts: Vec<f64> = categories.iter().map(|(_, rate)| *rate).collect();
-    let wire = variant["metrics"]["bandwidth"].as_f64().expect("a rate");
+    let wire = variant["metrics"]["bandwidth-mean"].as_f64().expect("a rate");
     assert!(parts.iter().all(|part| *part >= 0.0), "{categories:?}");
     assert!((parts.iter().sum::<f64>() - wire).abs() < 1e-6 * wire, "{categories:?}");
     wire

@@ -77,7 +77,7 @@ fn the_comparison_in_the_readme_repeats() {
     assert_eq!(measured["status"], "OK");
 
     for (index, old) in items(&saved["rows"]).iter().enumerate() {
-        for metric in ["bandwidth", "convergence", "convergence-p99", "detection"] {
+        for metric in ["bandwidth-mean", "convergence-p50", "convergence-p99", "detection-p50"] {
             let ratio = number(&measured["rows"][index]["metrics"][metric]) / number(&old["metrics"][metric]);
             assert!((ratio - 1.0).abs() <= TOLERANCE, "{metric} of {} changed by {ratio}", old["variant"]);
         }
@@ -116,7 +116,7 @@ fn assert_repeats(directory: &Path, scenario: &str, options: &[String], saved: &
     let run = &measure(dir.path(), "run scenario.toml --on sim --repetitions 1", options)["runs"][0];
 
     assert_eq!(run["event_hash"], saved["event_hash"], "{} {options:?}", directory.display());
-    let ratio = number(&run["metrics"]["bandwidth"]) / number(&saved["metrics"]["bandwidth"]);
+    let ratio = number(&run["metrics"]["bandwidth-mean"]) / number(&saved["metrics"]["bandwidth-mean"]);
     assert!((ratio - 1.0).abs() < 1e-9, "{} {options:?}: bandwidth changed by {ratio}", directory.display());
 }
 

@@ -30,7 +30,7 @@ fn measure(bug: &str, options: &str) -> Value {
 fn a_store_starts_with_its_state_or_the_run_is_invalid() {
     // Each node sends five nodes' state twice per second.
     let idle = measure("none", "--rate 0 --state-size 20kB --value-size 1kB");
-    assert!((2e5..2.3e5).contains(&number(&idle["metrics"]["bandwidth"])), "{}", idle["metrics"]);
+    assert!((2e5..2.3e5).contains(&number(&idle["metrics"]["bandwidth-mean"])), "{}", idle["metrics"]);
 
     let deaf = measure("deaf", "--rate 0");
     assert!(

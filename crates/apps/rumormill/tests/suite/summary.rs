@@ -200,7 +200,7 @@ fn both_csv_files_have_the_same_metrics_and_agree_with_the_json() {
     let metrics = header.strip_prefix("cluster.nodes,variant,").and_then(|rest| rest.strip_suffix(",status"));
     let metrics = metrics.unwrap_or_else(|| panic!("{header}"));
     assert!(runs.starts_with(&format!("cluster.nodes,variant,seed,event_hash,{metrics},status\n")));
-    for name in ["bandwidth", "convergence-p99", "superseded", "undelivered", "false-positives"] {
+    for name in ["bandwidth-mean", "convergence-p99", "superseded", "undelivered", "false-positives"] {
         assert!(metrics.split(',').any(|column| column == name), "{name}");
     }
 
@@ -310,8 +310,8 @@ fn finished_variants_survive_the_failure_of_another() {
 
         let [failed, finished] = &records(&read(&dir, "out/summary.csv"))[..] else { panic!("two rows") };
         assert_eq!([&finished["status"], &failed["status"]], ["OK", "INVALID"], "{text}");
-        assert!(finished["bandwidth"].parse().is_ok_and(|bandwidth: f64| bandwidth > 0.0));
-        assert_eq!([&failed["bandwidth"], &failed["warnings"]], ["", "run-failed"]);
+        assert!(finished["bandwidth-mean"].parse().is_ok_and(|bandwidth: f64| bandwidth > 0.0));
+        assert_eq!([&failed["bandwidth-mean"], &failed["warnings"]], ["", "run-failed"]);
         assert_eq!(json(&read(&dir, "out/healthy-r1/result.json"))["verdict"], "valid");
         assert_eq!(run(&dir, "report out", 0), text);
     }

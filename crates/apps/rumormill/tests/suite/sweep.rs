@@ -106,8 +106,8 @@ fn check_the_summary_files(dir: &Path, runs: &[Value]) {
         let directory = run["directory"].as_str().expect("a string");
         let result = fs::read(out.join(directory).join("result.json")).expect("the path exists");
         let result: Value = serde_json::from_slice(&result).expect("a result");
-        let measured = &result["metrics"]["bandwidth"];
-        assert_eq!(run["metrics"]["bandwidth"], *measured);
+        let measured = &result["metrics"]["bandwidth-mean"];
+        assert_eq!(run["metrics"]["bandwidth-mean"], *measured);
         let hash = run["event_hash"].as_str().expect("a hash");
         assert!(line.contains(&format!(",{hash},{},", measured.as_f64().expect("a number"))), "{line}");
     }

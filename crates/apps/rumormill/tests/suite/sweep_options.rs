@@ -55,7 +55,7 @@ fn bandwidth_grows_as_theory_predicts() {
         let [small, large] = [20, 80].map(|nodes| {
             let row =
                 rows.iter().find(|row| row["variant"] == variant && row["point"]["cluster.nodes"] == nodes);
-            row.expect("a row")["metrics"]["bandwidth"].as_f64().expect("a number")
+            row.expect("a row")["metrics"]["bandwidth-mean"].as_f64().expect("a number")
         });
         assert!(expected.contains(&(large / small)), "{variant}: {small} and {large} B/s");
     }
@@ -71,19 +71,19 @@ fn the_summary_has_base_units_and_the_saved_scenario_repeats_it() {
     assert_eq!(column(dir, "cluster.value_bytes"), [100.0, 100.0, 1_000.0, 1_000.0]);
     assert_eq!(column(dir, "network.latency"), [0.02, 0.05, 0.02, 0.05]);
     assert!(
-        column(dir, "convergence")
+        column(dir, "convergence-p50")
             .iter()
             .zip([0.02, 0.05])
             .all(|(time, latency)| (time / latency - 1.0).abs() < 0.01)
     );
 
     // Each node issues 5 writes per second, and each write is 900 B larger.
-    let bandwidth = column(dir, "bandwidth");
+    let bandwidth = column(dir, "bandwidth-mean");
     assert!(((bandwidth[2] - bandwidth[0]) / 4_500.0 - 1.0).abs() < 0.05, "{bandwidth:?}");
 
     fs::copy(dir.join("out/scenario.toml"), dir.join("again.toml")).expect("it is saved");
     sweep(dir, "run again.toml", 0);
-    assert_eq!(column(dir, "bandwidth"), bandwidth);
+    assert_eq!(column(dir, "bandwidth-mean"), bandwidth);
 }
 
 /// A longer period costs fewer bytes, and detects later. The suspicion alone lasts four periods.
@@ -231,7 +231,7 @@ fn trade_off_plot_marks_the_default_and_other_protocols() {
         sweep(
             dir.path(),
             &format!(
-                "run --preset idle --nodes 20 --set phases.crash_rounds=1 --set phases.cool_down=2m \
+                "run --preset idle --nodes 20 --set phases.crash_round=true --set phases.cool_down=2m \
                  --protocol {options}=1s,2s,4s"
             ),
             0,

@@ -41,7 +41,7 @@ fn run_and_compare_simulate_the_same_events() {
 }
 
 fn bandwidth(runs: &[Value]) -> f64 {
-    runs[0]["metrics"]["bandwidth"].as_f64().expect("a number")
+    runs[0]["metrics"]["bandwidth-mean"].as_f64().expect("a number")
 }
 
 #[test]
@@ -91,7 +91,7 @@ fn a_joining_node_does_not_compare_the_state_that_it_is_fetching() {
         phases.measure = '20s'
         fault = [{ at = '1s', kind = 'join_storm', nodes = 1 }]";
     let runs = measure(scenario, "run --sync digest,merkle,iblt");
-    let [digest, merkle, iblt] = [0, 1, 2].map(|row| micros(&runs[row]["metrics"]["catch-up"]));
+    let [digest, merkle, iblt] = [0, 1, 2].map(|row| micros(&runs[row]["metrics"]["catch-up-p50"]));
     assert!(merkle.max(iblt) < digest * 12 / 10, "{digest}, {merkle}, {iblt}");
 }
 
@@ -101,7 +101,7 @@ fn hashes_converge_as_fast_as_digests() {
     let scenario = "cluster = { nodes = 40, keys_per_node = 8 }\nworkload.writes_per_second = 10\nphases.measure = '10s'";
     for peers in ["sticky", "uniform"] {
         let runs = measure(scenario, &format!("run --sync digest,merkle,iblt --set node.peers={peers}"));
-        let [digest, merkle, iblt] = [0, 1, 2].map(|row| micros(&runs[row]["metrics"]["convergence"]));
+        let [digest, merkle, iblt] = [0, 1, 2].map(|row| micros(&runs[row]["metrics"]["convergence-p50"]));
         assert!(merkle.max(iblt) < digest * 11 / 10, "{peers}: {digest}, {merkle}, {iblt}");
     }
 }

@@ -117,7 +117,7 @@ fn a_crash_after_a_rolling_restart_is_still_judged() {
     let dir = with_trace(&(String::from_iter(restarts) + "20,3,crash"));
     let runs = measure(dir.path(), "run --on sim --trace trace --set node.suspicion_mult=4,100");
 
-    assert!((5.0..20.0).contains(&number(&runs[0]["metrics"]["detection"])));
+    assert!((5.0..20.0).contains(&number(&runs[0]["metrics"]["detection-p50"])));
     assert!(!codes(&runs[0]).contains(&"not-converged"));
     assert_eq!([0, 1].map(|run| number(&runs[run]["metrics"]["undetected"])), [0.0, 1.0]);
 }

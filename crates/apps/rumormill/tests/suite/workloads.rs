@@ -29,7 +29,7 @@ fn rejection(dir: &Path, arguments: &str) -> String {
 }
 
 fn bandwidth(variant: &Value) -> f64 {
-    number(&variant["metrics"]["bandwidth"])
+    number(&variant["metrics"]["bandwidth-mean"])
 }
 
 #[test]
@@ -101,7 +101,7 @@ fn a_small_sample_gets_a_warning_only_if_it_changes_the_bandwidth() {
     let results = |count: usize| {
         fs::write(dir.path().join("values"), lines[..count].concat()).expect("writable");
         let arguments = "compare --on sim --nodes 10 --rate 30 --duration 10s --values values \
-                         --sync full,delta,delta-tree --set phases.crash_rounds=0";
+                         --sync full,delta,delta-tree --set phases.crash_round=false";
         measure(dir.path(), arguments)
     };
 
@@ -150,7 +150,7 @@ fn simulated_messages_have_the_bytes_of_quic_packets_with_json() {
     let dir = tempfile::tempdir().expect("a directory");
     let results = |fidelity| {
         let arguments = format!(
-            "compare --on sim --nodes 30 --rate 30 --duration 10s --set phases.crash_rounds=0 --fidelity \
+            "compare --on sim --nodes 30 --rate 30 --duration 10s --set phases.crash_round=false --fidelity \
              {fidelity}"
         );
         measure(dir.path(), &arguments)

@@ -21,7 +21,6 @@ fn all(value: &Value) -> impl Iterator<Item = u64> {
 fn zone_latencies_apply_and_all_traffic_is_attributed_to_zone_pairs() {
     const SCENARIO: &str = r#"
 name = "regions"
-price_per_gb = 0.02
 topology = "three-regions"
 [cluster]
 nodes = 15
@@ -46,12 +45,10 @@ writes_per_second = 20.0
         assert_eq!(sum, count(&variant["metrics"]["bandwidth-total"]));
         let inside: u64 = rows.iter().map(|(zone, row)| count(&row["sent_bytes"][zone])).sum();
         let across = sum - inside;
-        assert_eq!(count(&variant["metrics"]["bandwidth-cross-zone"]), across);
 
         let seconds = variant["conditions"]["measured_seconds"].as_f64().expect("a number");
-        let cost = across as f64 / seconds * 730.0 * 3_600.0 / 1e9 * 0.02;
-        let shown = variant["metrics"]["cost-cross-zone"].as_f64().expect("a cost");
-        assert!((shown / cost - 1.0).abs() < 1e-9, "{shown} and not {cost}");
+        let rate = variant["metrics"]["bandwidth-cross-zone"].as_f64().expect("a rate");
+        assert_eq!((rate * seconds).round() as u64, across);
     }
 }
 

@@ -19,11 +19,9 @@ const COMMON: [&str; 9] = [
 ];
 
 /// Non-default values to try.
-const CHANGES: [&str; 18] = [
-    "price_per_gb=1",
+const CHANGES: [&str; 16] = [
     "fidelity=quic",
     "cluster.seeds=2",
-    "cluster.connections=2",
     "cluster.keys_per_node=3",
     "cluster.value_bytes=500",
     "cluster.cpu_per_packet=1ms",

@@ -34,7 +34,15 @@ impl Plan {
     /// A network with a latency of 1 ms and no loss.
     pub(crate) fn new(nodes: usize, fidelity: Fidelity) -> Self {
         let network = NetworkConfig { latency: Duration::from_millis(1), ..NetworkConfig::default() };
-        Self { nodes, seed: 1, shards: 1, compact: true, fidelity, network, node: Config::default() }
+        Self {
+            nodes,
+            seed: 1,
+            shards: 1,
+            compact: true,
+            fidelity,
+            network,
+            node: Config::from(SyncStrategy::DELTA_TREE),
+        }
     }
 
     /// Creates and warm-boots a cluster with empty state.

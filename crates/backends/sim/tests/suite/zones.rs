@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use rand::{RngExt, seq::SliceRandom};
 use rumormill_harness::{Action, Cluster};
 use rumormill_net::{Path, Zones};
-use rumormill_node::{Config, NodeSettings};
+use rumormill_node::{Config, SyncStrategy};
 use rumormill_protocol::{Command, Dot, Event, NodeId, seeded_rng};
 
 use crate::support::{Fidelity, Plan, act, run_for};
@@ -20,7 +20,7 @@ fn crashing_half_a_zone_isolates_no_node() {
         let mut random = seeded_rng(seed);
         let nodes = random.random_range(12..=60);
         let zones: Vec<u8> = (0..nodes).map(|_| random.random_range(0..3)).collect();
-        let node = Config { zones: Some(zones.as_slice().into()), ..Config::from(&NodeSettings::default()) };
+        let node = Config { zones: Some(zones.as_slice().into()), ..Config::from(SyncStrategy::DELTA_TREE) };
         let mut cluster = Plan { seed, node, ..Plan::new(nodes, Fidelity::Message) }.boot();
         let cluster = cluster.as_mut();
         run_for(cluster, 3.0);
@@ -63,7 +63,7 @@ fn bytes_between_zones(is_aware: bool) -> u64 {
         rate_bits_per_second: None,
     };
     let zones = is_aware.then(|| zone_by_node.as_slice().into());
-    let node = Config { zones, ..Config::from(&NodeSettings::default()) };
+    let node = Config { zones, ..Config::from(SyncStrategy::DELTA_TREE) };
     let mut plan = Plan { node, ..Plan::new(zone_by_node.len(), Fidelity::Message) };
     plan.network.zones = Some(Arc::new(Zones::new(zone_by_node.clone(), vec![vec![path; 3]; 3])));
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use rumormill_protocol::{MessageCategory, NodeId};
 use rumormill_recorder::Recorder;
-use rumormill_results::{Phase, Run};
+use rumormill_results::{Phase, Problem, Run, metric};
 use rumormill_scenario::Scenario;
 
 use super::{BootedCluster, COLLECT_INTERVAL, Runner, was_interrupted};
@@ -28,15 +28,23 @@ impl BootedCluster<'_> {
         scenario: &Scenario,
         result: &mut Run,
     ) -> Result<(), ClusterError> {
-        let victims = scenario.crash_round_victims();
-        if victims.is_empty() || self.is_interrupted || !result.reports_failures() {
+        if !scenario.phases.crash_round || self.is_interrupted || !result.reports_failures() {
             return Ok(());
         }
 
-        let quiet = without_workload(scenario);
+        let quiet = quiet_scenario(scenario);
         let warm_up_at = self.warm_up_at;
         self.state.at = warm_up_at;
         let recorder = Recorder::new(&quiet, &self.state);
+
+        let nodes = (0..scenario.total_nodes() as u32).map(NodeId);
+        let live_nodes: Vec<_> = nodes.filter(|&node| recorder.is_up(node)).collect();
+        let has_recovered = self.has_recovered && result.metrics.count(metric::UNDETECTED) == 0;
+        if !has_recovered || live_nodes.len() < 2 {
+            result.verdict.add(Problem::NoCrashRound);
+            return Ok(());
+        }
+        let victims = scenario.crash_round_victims(&live_nodes);
         let mut run = self.run(&quiet, recorder);
 
         run.ticker.begin(Phase::Crashes, run.cluster.now(), None);
@@ -62,9 +70,13 @@ impl BootedCluster<'_> {
     }
 }
 
-/// Removes writes and proposals, and extends the measured phase to cover the crash round.
-fn without_workload(scenario: &Scenario) -> Scenario {
+/// Removes writes, proposals, faults and churn, and extends the measured phase to cover the crash round.
+fn quiet_scenario(scenario: &Scenario) -> Scenario {
     let mut quiet = Scenario { writes: Vec::new(), stages: Vec::new(), ..scenario.clone() };
+    quiet.faults.clear();
+    quiet.plan.faults.clear();
+    quiet.plan.joins.clear();
+    quiet.plan.leaves.clear();
     quiet.workload.trace = None;
     quiet.workload.writes_per_second = 0.0;
     quiet.workload.proposals_per_second = 0.0;

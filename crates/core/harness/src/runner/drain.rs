@@ -2,11 +2,11 @@
 
 use std::time::{Duration, Instant};
 
-use super::{COLLECT_INTERVAL, CONSISTENCY_CHECK_INTERVAL, Runner};
-use crate::stop::Abort;
+use super::{CONSISTENCY_CHECK_INTERVAL, Runner, was_interrupted};
+use crate::{ClusterError, stop::Abort};
 
 /// How long an interrupted run may keep the user waiting, in wall-clock time.
-const INTERRUPTED_DRAIN_MAX: Duration = Duration::from_secs(2);
+const INTERRUPTED_DRAIN_MAX: Duration = Duration::from_secs(20);
 
 impl Runner<'_, '_> {
     /// Extends the cool-down until the missing writes have arrived or are evidently stuck.
@@ -28,30 +28,28 @@ impl Runner<'_, '_> {
         Ok(())
     }
 
-    /// Ends the measured phase now, and briefly runs the cluster without any further writes or faults.
-    pub(super) fn drain_after_interruption(&mut self) -> Result<(), Abort> {
+    /// Ends the measured phase now, and cools down without any further writes or faults. Returns whether the
+    /// cluster settled in time and was inspected.
+    pub(super) fn drain_after_interruption(&mut self) -> Result<bool, ClusterError> {
         // Agents already have their next writes, which only a shutdown stops. And since the schedule no longer
         // runs, an active fault would last longer than the scenario says.
-        if self.scenario.drain_duration_max().is_zero()
-            || self.cluster.remote().is_some()
+        if self.cluster.remote().is_some()
             || self.recorder.has_temporary_fault()
             || !self.ticker.progress().reports_interrupted_runs()
         {
-            return Ok(());
+            return Ok(false);
         }
 
+        self.dispatcher.stop();
         self.record_events();
         self.end_usage();
         let snapshot = self.take_snapshot()?;
+        let measured = &mut self.measurement_schedule.measured;
+        measured.end = measured.end.min(snapshot.at);
         self.recorder.end_measured_phase_early(snapshot);
 
         self.ticker.defer_interruption(Instant::now() + INTERRUPTED_DRAIN_MAX);
-        let end = self.cluster.now() + self.scenario.drain_duration_max();
-        while self.cluster.now() < end && self.recorder.has_writes_in_flight(self.cluster.now()) {
-            let until = self.cluster.now() + COLLECT_INTERVAL;
-            self.ticker.advance_cluster(self.cluster, until)?;
-            self.record_events();
-        }
-        Ok(())
+        let is_settled = !was_interrupted(self.cool_down())? && self.recorder.is_settled();
+        Ok(is_settled && !was_interrupted(self.inspect())?)
     }
 }

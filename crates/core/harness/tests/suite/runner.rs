@@ -147,7 +147,7 @@ fn metrics_match_the_delays_of_the_cluster() {
         );
         assert!(
             near(
-                variant.recording.histograms.get(metric::CONVERGENCE_99).expect("samples").summary().min,
+                variant.recording.histograms.get(metric::TIME_TO_99PCT).expect("samples").summary().min,
                 WRITE_DELAY
             ),
             "{variant:?}"

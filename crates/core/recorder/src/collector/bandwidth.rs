@@ -19,8 +19,6 @@ const FAULT_FREE_SECONDS_MIN: f64 = 10.0;
 /// Nodes that were up for a smaller fraction of the phase have noisy rates, so percentiles exclude them.
 const UPTIME_FRACTION_MIN: f64 = 0.1;
 
-const SECONDS_PER_MONTH: f64 = 730.0 * 3_600.0;
-
 /// Each byte counts once, at its sender.
 pub(super) fn finish(end: &End<'_>, run: &mut Run) {
     let traffic = end.traffic;
@@ -87,7 +85,7 @@ fn add_busiest_nodes(metrics: &mut Metrics, nodes: &[TrafficCounters], seconds: 
 }
 
 fn add_costs_per_write(traffic: &Traffic<'_>, total: &TrafficCounters, run: &mut Run) {
-    let applied = traffic.parts.iter().map(|part| part.applied_writes).sum();
+    let applied = traffic.applied_writes;
     let control: u64 = CONTROL.iter().map(|category| traffic.messages(*category)).sum();
 
     run.details.writes_applied = applied;
@@ -117,11 +115,7 @@ fn add_zones(end: &End<'_>, run: &mut Run) {
         }
     }
 
-    run.metrics.set(metric::BANDWIDTH_CROSS_ZONE, cross_zone_bytes);
-    if end.scenario.run.price_per_gb > 0.0 {
-        let cost = cross_zone_bytes as f64 / 1e9 * end.scenario.run.price_per_gb;
-        run.metrics.set(metric::COST_CROSS_ZONE, cost * SECONDS_PER_MONTH / end.traffic.seconds());
-    }
+    run.metrics.set(metric::BANDWIDTH_CROSS_ZONE, cross_zone_bytes as f64 / end.traffic.seconds());
 }
 
 fn add_kernel_count(end: &End<'_>, total: &TrafficCounters, run: &mut Run) {

@@ -7,7 +7,7 @@ mod tally;
 use std::{cmp::Reverse, ops::Range};
 
 use rumormill_protocol::{Dot, Time};
-use rumormill_results::{Anomaly, AnomalyKind, Run, metric};
+use rumormill_results::{Anomaly, AnomalyKind, Run, Value, metric};
 
 use self::spread::WriteSpread;
 use crate::{
@@ -78,7 +78,7 @@ impl Collector for ConvergenceCollector {
 
         // An interrupted run can't tell whether its open writes would have arrived, so only finished writes can
         // be missing. Open ones still contribute lower bounds, because omitting them would flatter the latency.
-        if end.is_interrupted {
+        if end.is_cut_off {
             totals.missing.clone_from(&self.totals.missing);
         }
         run.details.anomalies.extend(totals.missing.into_iter().map(|(_, anomaly)| anomaly));
@@ -93,8 +93,10 @@ impl Collector for ConvergenceCollector {
             run.details.disappeared_between_healthy = disappeared.count_of_healthy();
         }
 
-        if end.is_interrupted {
-            run.metrics.set(metric::UNDELIVERED, self.totals.undelivered_writes);
+        if end.is_cut_off {
+            let is_lower_bound = !self.is_settled(end.truth);
+            run.metrics
+                .set(metric::UNDELIVERED, Value { is_lower_bound, ..self.totals.undelivered_writes.into() });
             run.metrics
                 .set(metric::UNISSUED_WRITES, writes.count_unissued() - writes.pending().count() as u64);
             run.discard(|row| row == metric::RELIABILITY);

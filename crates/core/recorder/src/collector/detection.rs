@@ -93,6 +93,9 @@ impl Collector for DetectionCollector {
 
         self.failures.report(end.at, &observers, run);
         self.failures.by_zone(end.at, &observers, zones).report(metric::DETECTION_PER_OBSERVER, run);
+        if end.is_cut_off {
+            run.discard(|row| row == metric::UNDETECTED);
+        }
         self.pairs.report(zones, run);
         self.false_positives.report(end.at, run);
     }
@@ -107,6 +110,11 @@ impl DetectionCollector {
         }
         let first_crash = self.first_crash();
         truth.generations.up_since().into_iter().map(|since| since.is_some() && since < first_crash).collect()
+    }
+
+    /// Adds the detection latencies of an earlier phase, which must have detected all of its crashes.
+    pub(crate) fn include_earlier_crashes(&mut self, earlier: &Run) {
+        self.failures.earlier.clone_from(&earlier.recording.histograms);
     }
 
     /// The time of the first crash.

@@ -44,7 +44,7 @@ impl Collector for PreloadedKeysCollector {
         let is_impaired =
             end.truth.faults.all().iter().any(|fault| fault.is_active() && fault.impairs_nodes());
         let missing = self.count_missing(end.truth);
-        if missing > 0 && !end.is_interrupted && !is_impaired {
+        if missing > 0 && !end.is_cut_off && !is_impaired {
             run.metrics.set(metric::LOST_KEYS, missing);
         }
     }

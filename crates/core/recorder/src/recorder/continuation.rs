@@ -11,6 +11,8 @@ use crate::{TimedEvent, collector::catch_up::CatchUpCollector, truth::WriteHisto
 #[derive(Clone, Debug, Default)]
 pub struct EarlierRuns {
     writes: WriteHistory,
+    /// Whether each node that joined, restarted or went down is up.
+    pub(super) changed_nodes: BTreeMap<NodeId, bool>,
     /// For each writer, the last write that a new node has to catch up with.
     spread_writes: Vec<Dot>,
     /// The keys that their writers have deleted, or were asked to delete.
@@ -22,13 +24,14 @@ pub struct EarlierRuns {
 impl Recorder<'_> {
     /// The state with which a new recorder continues on the same cluster. Its warm-up begins at `at`.
     ///
-    /// No fault, join or leave may have happened in this run. The new recorder ignores later events about the
+    /// The cluster must have [recovered](Self::has_recovered). The new recorder ignores later events about the
     /// writes of this run.
     pub fn continued_state(&self, at: Time) -> InitialState {
         let deletes = self.truth.writes.pending().filter(|request| request.value_bytes.is_none());
         let pending_deletes = deletes.map(|request| (request.writer, request.key.clone()));
         let earlier_runs = EarlierRuns {
             writes: self.truth.writes.history(),
+            changed_nodes: self.truth.generations.changed_nodes(),
             spread_writes: self.truth.bootstrap.spread_writes().collect(),
             deleted_keys: self.truth.keys.deleted().chain(pending_deletes).collect(),
             leader_events: self.leader_events.clone(),

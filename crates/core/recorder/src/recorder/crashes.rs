@@ -6,6 +6,7 @@
 
 use rumormill_protocol::{NodeId, Time, Unit};
 use rumormill_results::{AnomalyKind, Histogram, Metric, MetricGroup, Run, metric};
+use rumormill_scenario::FaultKind;
 
 use super::{Recorder, RunOutcome};
 use crate::{
@@ -14,6 +15,16 @@ use crate::{
 };
 
 impl Recorder<'_> {
+    /// Whether the faults are over and the nodes have noticed, so that a crash round wouldn't measure them too.
+    pub fn has_recovered(&self) -> bool {
+        let mut active = self.truth.faults.all().iter().filter(|fault| fault.is_active());
+        let are_over = active.all(|fault| match fault.planned.kind {
+            FaultKind::JoinStorm => true,
+            kind => kind.stops_nodes() && fault.planned.duration.is_none(),
+        });
+        are_over && self.collectors.recovery.is_settled(&self.truth) && self.all_crashes_detected()
+    }
+
     /// Records a crash that is not part of the fault plan.
     pub fn node_crashed(&mut self, node: NodeId, at: Time) {
         self.record_node_down(node, at, DepartureKind::Crash);
@@ -35,6 +46,7 @@ impl Recorder<'_> {
 
     /// Ends the crash round, and adds it to the preceding run.
     pub fn finish_crashes(mut self, outcome: &RunOutcome, run: &mut Run) {
+        self.collectors.detection.include_earlier_crashes(run);
         let traffic = self.end_traffic(&outcome.snapshot);
         let (mut round, evidence) = self.measure(outcome, &traffic);
         run.verdict.merge(check_crashes(&round, &evidence));
@@ -83,7 +95,10 @@ fn merge_detection(run: &mut Run, round: &mut Run) {
     let is_round_worse =
         round.metrics.count(metric::FALSE_POSITIVES) >= run.metrics.count(metric::FALSE_POSITIVES);
     run.copy_from(round, |row| {
-        row.group == MetricGroup::Detection && (is_round_worse || !DISTINCT_NODES.contains(&row))
+        let describes_faults = matches!(row, metric::PARTITION | metric::RECOVERY);
+        row.group == MetricGroup::Detection
+            && !describes_faults
+            && (is_round_worse || !DISTINCT_NODES.contains(&row))
     });
     if is_round_worse {
         run.details.longest_false_positive_seconds = round.details.longest_false_positive_seconds;

@@ -22,6 +22,8 @@ pub struct RunOutcome {
     pub boot: BootResult,
     /// Whether the user interrupted the run.
     pub is_interrupted: bool,
+    /// Whether an interrupted run still got through its cool-down and final inspection.
+    pub is_drained: bool,
     /// The last snapshot. Its time is the end of the run.
     pub snapshot: TimedSnapshot,
     /// The backend's capabilities, read at the end of the run.
@@ -38,11 +40,14 @@ impl<'a> Recorder<'a> {
     /// Builds the result, including its verdict.
     ///
     /// An interrupted run ends its measured phase now. If the interruption came before the measured phase,
-    /// that phase is empty.
+    /// the result has no metrics.
     pub fn finish(mut self, outcome: &RunOutcome) -> Run {
         let traffic = self.end_traffic(&outcome.snapshot);
         let (mut run, evidence) = self.measure(outcome, &traffic);
         run.verdict = validate(&run, &evidence);
+        if outcome.is_interrupted && traffic.seconds() == 0.0 {
+            run.discard(|_| true);
+        }
         run
     }
 
@@ -50,7 +55,7 @@ impl<'a> Recorder<'a> {
     pub(super) fn end_traffic(&mut self, last: &TimedSnapshot) -> Traffic<'a> {
         self.observe(last.at, Observation::RunEnded);
         match self.meter.take() {
-            Some(meter) => meter.finish(self.scenario, &self.truth, last),
+            Some(meter) => meter.finish(self.scenario, &self.truth, last, self.applied_writes),
             None => Traffic::between(self.scenario, &self.truth, last.clone(), last.clone()),
         }
     }
@@ -61,6 +66,7 @@ impl<'a> Recorder<'a> {
         let end = End {
             at: outcome.snapshot.at,
             is_interrupted: outcome.is_interrupted,
+            is_cut_off: outcome.is_interrupted && !outcome.is_drained,
             scenario,
             capabilities: &outcome.capabilities,
             truth: &self.truth,

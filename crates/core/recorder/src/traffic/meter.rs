@@ -20,6 +20,8 @@ pub(crate) struct Meter {
     samples: BandwidthSamples,
     /// The totals at the start of the current part.
     totals: Totals,
+    /// The number of applied writes at the first and the latest snapshot.
+    applied_writes: Range<u64>,
 }
 
 /// Counts since the run began.
@@ -41,6 +43,7 @@ impl Meter {
                 before.snapshot.sent_wire_bytes(scenario.network.ip),
             ),
             totals: Totals { traffic_counters: before.snapshot.total(), applied_writes: applied },
+            applied_writes: applied..applied,
             before,
         }
     }
@@ -76,6 +79,7 @@ impl Meter {
             applied_writes: applied - before.applied_writes,
         });
         self.totals = now;
+        self.applied_writes.end = applied;
 
         if self.parts.len() == SNAPSHOT_INTERVALS / 2 {
             self.midpoint = Some(reading.snapshot);
@@ -85,7 +89,8 @@ impl Meter {
     }
 
     /// Ends the phase in the middle of a part.
-    pub(crate) fn end_early(&mut self, reading: TimedSnapshot) {
+    pub(crate) fn end_early(&mut self, reading: TimedSnapshot, applied: u64) {
+        self.applied_writes.end = applied;
         self.after = Some(reading);
     }
 
@@ -95,7 +100,9 @@ impl Meter {
         scenario: &'a Scenario,
         truth: &GroundTruth,
         last: &TimedSnapshot,
+        applied: u64,
     ) -> Traffic<'a> {
+        let applied = if self.is_running() { applied } else { self.applied_writes.end };
         let after = self.after.unwrap_or_else(|| last.clone());
         // The last snapshot ends the last second, so that the samples add up to the bytes of the phase.
         let second = self.samples.current_second();
@@ -105,6 +112,7 @@ impl Meter {
         Traffic {
             midpoint: self.midpoint,
             parts: self.parts,
+            applied_writes: applied - self.applied_writes.start,
             sent_per_second: self.samples.into_histogram(),
             ..Traffic::between(scenario, truth, self.before, after)
         }

@@ -87,6 +87,25 @@ impl Generations {
         }
     }
 
+    /// Whether each node that has joined, restarted or gone down is up now.
+    pub(crate) fn changed_nodes(&self) -> BTreeMap<NodeId, bool> {
+        let has_run = |node: &TransientNode| node.first_ended_at.is_some() || node.latest.is_some();
+        let changed = self.transient.iter().filter(|(_, transient)| has_run(transient));
+        changed.map(|(&node, _)| (node, self.is_up_now(node))).collect()
+    }
+
+    /// Treats the [`changed_nodes`](Self::changed_nodes) of an earlier run as up or down from the start.
+    pub(crate) fn continue_after(&mut self, changed_nodes: &BTreeMap<NodeId, bool>) {
+        for (&node, &is_up) in changed_nodes {
+            if self.transient.remove(&node).is_some() {
+                self.up += 1;
+            }
+            if !is_up {
+                self.end(node, Time::ZERO);
+            }
+        }
+    }
+
     /// Number of nodes that start with the run. Others join later.
     pub(crate) const fn initial_nodes(&self) -> usize {
         self.initial_nodes

@@ -98,7 +98,7 @@ pub(super) fn validate(verdict: &mut Verdict, run: &Run, real_time: &RealTimeEvi
 
     // On its own, this much lag is only a warning. But if the run is saturated for another reason, we can no
     // longer claim that its bandwidth is valid.
-    if machine.lag_p99_us > LAG_AFFECTS_BANDWIDTH_US && !verdict.status.is_valid() {
+    if machine.lag_p99_us > LAG_AFFECTS_BANDWIDTH_US && verdict.status.is_distorted() {
         verdict.latency_only = false;
         verdict.machine_delay_us = None;
     }

@@ -37,8 +37,9 @@ pub(crate) fn write<'a>(
 
     // A result file may contain a number that is too large for `Duration`.
     let duration = Duration::try_from_secs_f64(seconds).unwrap_or_default();
-    let whole =
-        histograms.iter().map(|(metric, histogram)| (metric.name(), [Duration::ZERO, duration], histogram));
+    let whole = histograms
+        .iter()
+        .map(|(metric, histogram)| (metric.base_name.to_owned(), [Duration::ZERO, duration], histogram));
     let stages = stages.into_iter().map(|(stage, histogram)| {
         (STAGE_TAG.to_owned(), [stage.start_seconds, stage.seconds].map(Duration::from_secs_f64), histogram)
     });
@@ -60,7 +61,7 @@ pub(crate) fn read(log: &[u8]) -> Result<Histograms, FileProblem> {
         };
 
         let tag = interval.tag().map(|tag| tag.as_str().to_owned()).unwrap_or_default();
-        if let Some(metric) = Histograms::metrics().find(|metric| metric.name() == tag) {
+        if let Some(metric) = Histograms::metrics().find(|metric| metric.base_name == tag) {
             let histogram = decode(&mut deserializer, interval.encoded_histogram());
             histograms.set(metric, histogram.ok_or(FileProblem::InvalidHistogram(tag))?);
         }

@@ -7,7 +7,7 @@ use rumormill_results::Status;
 use crate::layout::Layout;
 
 /// One test per threshold and row, or a single one for the status if there are no thresholds. In an invalid
-/// result, every test is an error.
+/// or stopped result, every test is an error.
 pub fn render(layout: &Layout) -> String {
     let Layout { scenario, status, .. } = layout;
     let mut tests = Vec::new();
@@ -21,7 +21,7 @@ pub fn render(layout: &Layout) -> String {
         tests.push((scenario.clone(), "the result is valid", None));
     }
 
-    let is_invalid = *status == Status::Invalid;
+    let is_invalid = !status.is_valid();
     let errors = if is_invalid { tests.len() } else { 0 };
     let failures = tests.iter().filter(|(.., failure)| failure.is_some() && !is_invalid).count();
 

@@ -59,7 +59,7 @@ fn faults(runs: &[Run]) -> Table {
             format!("{}: recovery from {kind} of {nodes} {noun}, {}{until}", index + 1, offset(at_us));
 
         let cells = runs.iter().map(|run| {
-            let mark = if run.verdict.status.is_valid() { "" } else { " !" };
+            let mark = if run.verdict.status.is_distorted() { " !" } else { "" };
             let healed_us = run.details.faults.get(index).and_then(|fault| fault.healed_us);
             healed_us.map_or(NO_VALUE.to_owned(), |us| units::duration_us(us) + mark)
         });

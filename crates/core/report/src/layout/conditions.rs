@@ -6,6 +6,7 @@ use rumormill_protocol::units;
 use rumormill_results::{
     Conditions, Network, Row, Summary,
     format::{bits, bytes, distinct, percent, short_number, time},
+    metric,
 };
 use rumormill_scenario::{Clock, REAL_FULL_STATE_NODES_MAX};
 
@@ -25,8 +26,22 @@ pub(super) fn describe(summary: &Summary) -> Vec<Fact> {
     }
     if summary.load.is_empty() {
         facts.extend(runs(summary).map(|text| Fact::new("runs", text)));
+        if summary.rows.iter().any(omits_detection) {
+            facts.push(Fact::new("detection", "not measured; add --set phases.crash_round=true"));
+        }
+    } else {
+        let strategies = distinct(summary.rows.iter().filter_map(|row| row.setup.as_ref()?.strategy.clone()));
+        if let [only] = &strategies[..] {
+            facts.push(Fact::new("strategy", format!("{only} (choose another with --sync)")));
+        }
     }
     facts
+}
+
+/// Whether the nodes report crashes, but the scenario has neither its own nor a crash round.
+fn omits_detection(row: &Row) -> bool {
+    row.cluster().is_some_and(|cluster| cluster.omits_crash_round)
+        && row.metrics.number(metric::FAILURES) == Some(0.0)
 }
 
 /// The cluster, network and workload of these rows, plus their faults, common settings and models if they

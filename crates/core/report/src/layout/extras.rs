@@ -15,7 +15,7 @@ enum Rule {
 const NONZERO: Rule = Rule::Above(0.0);
 
 /// Each metric, the two lines of its heading, and its rule.
-const EXTRAS: [(Metric, [&str; 2], Rule); 28] = [
+const EXTRAS: [(Metric, [&str; 2], Rule); 27] = [
     (metric::CATCH_UP, ["catch-up", "time p50"], Rule::Measured),
     (metric::CATCH_UP_BYTES, ["catch-up", "bytes p50"], Rule::Measured),
     (metric::SUPERSEDED, ["superseded", "writes"], Rule::Above(0.05)),
@@ -29,8 +29,7 @@ const EXTRAS: [(Metric, [&str; 2], Rule); 28] = [
     (metric::UNDETECTED, ["undetected", "crashes"], NONZERO),
     (metric::DROPPED_WRITES, ["dropped", "writes"], NONZERO),
     (metric::BACKLOG_GROWS, ["growing", "backlogs"], NONZERO),
-    (metric::BANDWIDTH_CROSS_ZONE, ["cross-zone", "traffic total"], Rule::Measured),
-    (metric::COST_CROSS_ZONE, ["cross-zone", "cost/month"], Rule::Measured),
+    (metric::BANDWIDTH_CROSS_ZONE, ["cross-zone", "bandwidth"], Rule::Measured),
     (metric::JOIN_PROPAGATION, ["join known", "to all p50"], Rule::Measured),
     (metric::JOIN_DISCOVERY, ["joiner knows", "all p50"], Rule::Measured),
     (metric::LEAVE_PROPAGATION, ["leave known", "to all p50"], Rule::Measured),

@@ -75,7 +75,7 @@ fn table(summary: &Summary) -> Table {
     table.column(["bandwidth", "sent per node"], sustained(metric::BANDWIDTH));
     table.column(
         ["", "bottleneck"],
-        tests.clone().map(|test| (test.status != Status::Invalid).then(|| test.limited_by.to_string())),
+        tests.clone().map(|test| test.status.is_valid().then(|| test.limited_by.to_string())),
     );
     table.column(["deliveries", "per CPU-s"], sustained(metric::DELIVERIES_PER_CPU));
     table.caveat_columns(

@@ -54,15 +54,33 @@ fn other_metrics_have_the_mean_and_standard_deviation_of_the_valid_runs() {
     runs.push(run("delta", 9_000.0).problem(SATURATED));
 
     let all = report(&runs);
-    let bandwidth = value(&all, "bandwidth");
+    let bandwidth = value(&all, "bandwidth-mean");
     assert_eq!((bandwidth.number, all.summary.status), (400.0, Invalid));
     // The square root of (300² + 0² + 500² + 200²) / 3.
     assert!(bandwidth.stddev.is_some_and(|stddev| (stddev - 355.903).abs() < 0.001), "{bandwidth:?}");
-    assert_eq!(column(&file(&all, "summary.csv"), "bandwidth"), ["400"]);
-    assert_eq!(column(&file(&all, "runs.csv"), "bandwidth"), ["100", "400", "900", "200", ""]);
+    assert_eq!(column(&file(&all, "summary.csv"), "bandwidth-mean"), ["400"]);
+    assert_eq!(column(&file(&all, "runs.csv"), "bandwidth-mean"), ["100", "400", "900", "200", ""]);
 
-    assert_eq!(value(&report(&runs[..1]), "bandwidth"), Value::exact(100.0));
-    assert!(value(&report(&runs[4..]), "bandwidth").is_invalid);
+    assert_eq!(value(&report(&runs[..1]), "bandwidth-mean"), Value::exact(100.0));
+    assert!(value(&report(&runs[4..]), "bandwidth-mean").is_invalid);
+}
+
+#[test]
+fn a_row_describes_its_finished_runs_or_else_the_longest_stopped_one() {
+    let stopped = |bandwidth, seconds| {
+        run("delta", bandwidth)
+            .with(|run| run.conditions.measured_seconds = seconds)
+            .problem(Problem::Interrupted)
+    };
+    for (runs, bandwidth, seconds) in [
+        ([stopped(900.0, 0.1), run("delta", 100.0), run("delta", 200.0)], 150.0, 30.0),
+        ([stopped(900.0, 0.1), stopped(100.0, 20.0), stopped(500.0, 1.0)], 100.0, 20.0),
+    ] {
+        let report = evaluate(&runs, "bandwidth < 1kB/s");
+        assert_eq!(report.summary.rows[0].metrics.exact(metric::BANDWIDTH), Some(bandwidth));
+        assert_eq!(report.summary.conditions()[0].measured_seconds, seconds);
+        assert_eq!((report.summary.status, report.summary.thresholds[0].passed), (Status::Stopped, false));
+    }
 }
 
 #[test]
@@ -75,7 +93,7 @@ fn tail_percentiles_come_from_the_merged_histogram_or_else_the_worst_run() {
     let merged = report(&runs);
     assert_eq!(value(&merged, "convergence-p99"), Value::exact(300e-6));
     assert_eq!(value(&merged, "convergence-max").number, 900e-6);
-    assert_eq!(value(&merged, "convergence").number, 150e-6);
+    assert_eq!(value(&merged, "convergence-p50").number, 150e-6);
     assert_eq!(column(&file(&merged, "summary.csv"), "convergence-p99"), ["0.0003"]);
 
     runs[1].recording.histograms = Histograms::default();
@@ -86,7 +104,7 @@ fn tail_percentiles_come_from_the_merged_histogram_or_else_the_worst_run() {
 fn one_lower_bound_makes_the_aggregate_a_lower_bound() {
     let runs = [run("delta", 1.0).writes(&[(1, 100)]), run("delta", 1.0).unfinished_write(500)];
     let report = evaluate(&runs, "convergence < 1s");
-    let values = ["convergence", "convergence-p99"].map(|name| value(&report, name));
+    let values = ["convergence-p50", "convergence-p99"].map(|name| value(&report, name));
     assert_eq!(values.map(|value| (value.number, value.is_lower_bound)), [(300e-6, true), (500e-6, true)]);
     assert_eq!(report.summary.status, Fail);
     assert!(!file(&report, "summary.csv").contains(",convergence,"));
@@ -190,7 +208,7 @@ fn a_latency_with_scheduling_delay_is_marked_but_counts() {
         Problem::DelayedTimes { severity: Severity::Warning, delay_us: 70_000, lag_p99_us: 8_000, remedy };
     let runs = [latency(10_000), latency(90_000).problem(delay)];
 
-    let mean = value(&report(&runs), "convergence");
+    let mean = value(&report(&runs), "convergence-p50");
     assert_eq!((mean.number, mean.is_invalid), (0.05, true));
     assert_eq!(evaluate(&runs, "convergence < 60ms").summary.status, Pass);
     assert_eq!(evaluate(&runs, "convergence < 40ms").summary.status, Fail);
@@ -304,7 +322,7 @@ fn missing_and_failed_runs_invalidate_only_their_rows() {
     assert_eq!(rows.iter().map(|row| row.samples.runs).collect::<Vec<_>>(), [1, 2, 0]);
 
     let table = file(&report, "summary.csv");
-    assert_eq!(column(&table, "bandwidth"), ["100", "100", ""]);
+    assert_eq!(column(&table, "bandwidth-mean"), ["100", "100", ""]);
     assert_eq!(column(&table, "warnings"), [Problem::MissingVariant.code(), "", Problem::RunFailed.code()]);
     assert_eq!(column(&file(&report, "runs.csv"), "status"), ["INVALID", "OK", "OK", "OK", "INVALID"]);
 }

@@ -233,7 +233,7 @@ fn impossible_numbers_in_a_table_are_an_error_not_a_panic() {
                     Err(error) => assert!(error.starts_with(name), "{error}"),
                 }
                 if ["1e308", "nan", "inf"].contains(&number)
-                    && ["time_s", "run_s", "bandwidth"].contains(&lines[0][column])
+                    && ["time_s", "run_s", "bandwidth-mean"].contains(&lines[0][column])
                 {
                     assert!(read.is_err(), "{} {number}", lines[0][column]);
                 }

@@ -43,7 +43,7 @@ fn extra_columns_appear_by_fixed_rules() {
         assert_eq!(extras(&|variant| variant.metrics.set(metric::SUPERSEDED, superseded_fraction)), shown);
     }
 
-    assert_eq!(extras(&|variant| variant.metrics.set(metric::COST_CROSS_ZONE, 12.5)), "12.50");
+    assert_eq!(extras(&|variant| variant.metrics.set(metric::BANDWIDTH_CROSS_ZONE, 125.0)), "125 B/s");
 }
 
 #[test]
@@ -163,10 +163,10 @@ fn differences_between_backends_are_shown_with_their_tolerances() {
         within,
     };
     let differences = [
-        difference("bandwidth", 2_020.0, Some(60.0), Some(true)),
+        difference("bandwidth-mean", 2_020.0, Some(60.0), Some(true)),
         difference("bandwidth-for-probe", 1_000.0, None, None),
-        difference("first-dead", 6_000.0, Some(200.0), None),
-        difference("convergence", 1_000.0, Some(200.0), Some(false)),
+        difference("first-dead-p50", 6_000.0, Some(200.0), None),
+        difference("convergence-p50", 1_000.0, Some(200.0), Some(false)),
         Difference { expected: 0.0, ..difference("false-suspicions", 3.0, None, None) },
     ];
 
@@ -179,10 +179,10 @@ fn differences_between_backends_are_shown_with_their_tolerances() {
 
     let text = table(run("local", 2_000.0));
     for (name, cells) in [
-        ("bandwidth", ["+1.00%", "3.00%", "within"]),
+        ("bandwidth-mean", ["+1.00%", "3.00%", "within"]),
         ("bandwidth-for-probe", ["-50.0%", "–", "–"]),
-        ("first-dead", ["+200%", "10.0%", "few samples"]),
-        ("convergence", ["-50.0%", "10.0%", "OUTSIDE"]),
+        ("first-dead-p50", ["+200%", "10.0%", "few samples"]),
+        ("convergence-p50", ["-50.0%", "10.0%", "OUTSIDE"]),
         ("false-suspicions", ["from 0", "–", "–"]),
     ] {
         assert_eq!(row(&text, &named(name).label()), cells);

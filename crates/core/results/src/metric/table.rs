@@ -73,10 +73,8 @@ metrics! {
         CONTROL_MESSAGES = "control-messages", Plain, Scalar, Lower, Mean, Listed;
         /// Total bytes sent
         BANDWIDTH_TOTAL = "bandwidth-total", Bytes, Scalar, Lower, Mean, Detail;
-        /// Total cross-zone bytes
-        BANDWIDTH_CROSS_ZONE = "bandwidth-cross-zone", Bytes, Scalar, Lower, Mean, Listed;
-        /// Monthly cross-zone cost
-        COST_CROSS_ZONE = "cost-cross-zone", Precise, Scalar, Lower, Mean, Listed;
+        /// Cluster-wide cross-zone bandwidth
+        BANDWIDTH_CROSS_ZONE = "bandwidth-cross-zone", Rate, Scalar, Lower, Mean, Listed;
         /// Total bytes sent (kernel count)
         KERNEL_TOTAL = "kernel-total", Bytes, Scalar, Lower, Mean, Detail;
         /// Messages dropped
@@ -99,7 +97,7 @@ metrics! {
         /// Reliability (live nodes reached)
         RELIABILITY = "reliability", Fraction, Scalar, Higher, Mean, Main;
         /// Time to reach 99% of nodes
-        CONVERGENCE_99 = "convergence-99", Seconds, Distribution, Lower, Merged, Listed;
+        TIME_TO_99PCT = "time-to-99pct", Seconds, Distribution, Lower, Merged, Listed;
         /// Convergence latency
         CONVERGENCE = "convergence", Seconds, Distribution, Lower, Merged, Main
             => Shift at Mean, TTest at P99;
@@ -233,7 +231,7 @@ metrics! {
     }
 
     Boot, Times {
-        /// Boot time
+        /// Time until all nodes know each other
         BOOT = "boot", Seconds, Scalar, Lower, Max, Main => Shift;
         /// Boot traffic per node
         BOOT_BYTES = "boot-bytes", Bytes, Scalar, Lower, Mean, Detail;

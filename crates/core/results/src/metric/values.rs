@@ -49,16 +49,29 @@ impl Value {
         format!("{bound}{}{mark}", unit.show(self.number))
     }
 
+    /// Whether this value is below `other` by more than twice their combined standard deviation, and by at least
+    /// 5%. Without repetitions, a value is assumed to vary by that much.
+    pub fn is_clearly_below(&self, other: &Self) -> bool {
+        const NOISE: f64 = 0.05;
+        let [own, others] = [self, other].map(|value| value.stddev.unwrap_or(NOISE * value.number));
+        let margin = (2.0 * own.hypot(others)).max(NOISE * other.number);
+        !self.is_lower_bound && !self.is_invalid && !other.is_invalid && other.number - self.number > margin
+    }
+
     /// Like [`show`](Self::show), followed by the standard deviation as a percentage of the number.
     pub fn show_with_stddev(&self, unit: Unit) -> String {
-        let shown = self.show(unit);
+        format!("{} {}", self.show(unit), self.show_stddev(unit)).trim_end().to_owned()
+    }
+
+    /// Formats the standard deviation as a percentage of the number, as in `±2%`. Empty if there is none.
+    pub fn show_stddev(&self, unit: Unit) -> String {
         // A relative deviation after a percentage would read as percentage points.
         match self.stddev {
             Some(stddev) if self.number > 0.0 && !self.is_lower_bound && unit != Unit::Fraction => {
                 let percent = 100.0 * stddev / self.number;
-                format!("{shown} ±{percent:.*}%", usize::from((0.05..0.95).contains(&percent)))
+                format!("±{percent:.*}%", usize::from((0.05..0.95).contains(&percent)))
             }
-            _ => shown,
+            _ => String::new(),
         }
     }
 }
@@ -187,10 +200,7 @@ impl Metrics {
 
     /// Whether writes or keys were lost, which can save any amount of bandwidth.
     pub fn has_lost_data(&self) -> bool {
-        use super::{DISAPPEARED, DIVERGED, LOST_KEYS, REJECTED_WRITES, UNDELIVERED, UNDELIVERED_NEW};
-
-        let losses = [UNDELIVERED, UNDELIVERED_NEW, DISAPPEARED, REJECTED_WRITES, LOST_KEYS, DIVERGED];
-        losses.into_iter().any(|metric| self.count(metric) > 0)
+        super::DATA_LOSSES.into_iter().any(|metric| self.count(metric) > 0)
     }
 }
 

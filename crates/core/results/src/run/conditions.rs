@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::{format::distinct, redact_setting};
 
 /// The prefixes of settings that can appear in [`Conditions::settings`].
-const LISTED: [&str; 6] = ["cluster.", "group ", "network.", "node.", "price_per_gb", "workload."];
+const LISTED: [&str; 5] = ["cluster.", "group ", "network.", "node.", "workload."];
 /// The prefixes of settings that have their own field, or say little about a result.
 const UNLISTED: [&str; 14] = [
     "cluster.age",
@@ -52,6 +52,8 @@ pub struct Conditions {
     pub network: Network,
     /// The measured workload.
     pub workload: Workload,
+    /// The protocol's timing, as far as it is known.
+    pub gossip: Gossip,
     /// What `--trace` read.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub trace: Option<TraceStats>,
@@ -60,6 +62,9 @@ pub struct Conditions {
     /// The number of nodes that joined, left or were targeted by each fault kind. A node counts once per
     /// fault.
     pub faults: BTreeMap<String, u64>,
+    /// Whether faults, churn or a trace took the place of the crash round.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub omits_crash_round: bool,
     /// Other settings that differ from the defaults, as `key=value`.
     pub settings: Vec<String>,
 }
@@ -81,6 +86,31 @@ pub struct Network {
     pub up_bits_per_second: Vec<Option<u64>>,
     /// Download rates. `None` means unlimited.
     pub down_bits_per_second: Vec<Option<u64>>,
+}
+
+/// The settings that decide most of a protocol's latency.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct Gossip {
+    /// The number of peers per round, if writes spread in rounds.
+    pub fanout: Option<u64>,
+    /// The time between those rounds.
+    pub interval_seconds: Option<f64>,
+    /// The shortest time from suspecting a node to declaring it dead.
+    pub suspicion_seconds: Option<f64>,
+}
+
+impl Gossip {
+    fn new(scenario: &Scenario) -> Self {
+        let node = &scenario.node.capabilities;
+        let interval = node.sync.and_then(|sync| sync.interval).unwrap_or(node.gossip_interval);
+        let suspicion = node.suspicion_timeout.map(|timeout| timeout.for_nodes(scenario.cluster.nodes));
+        Self {
+            fanout: node.fanout.map(|peers| peers as u64),
+            interval_seconds: node.fanout.and(Some(interval.as_secs_f64())),
+            suspicion_seconds: suspicion.map(|timeout| timeout.as_secs_f64()),
+        }
+    }
 }
 
 /// The writes and the state of a cluster.
@@ -157,6 +187,11 @@ impl TraceStats {
 }
 
 impl Conditions {
+    /// Whether latencies were measured on the wall clock, rather than modeled.
+    pub fn is_real_time(&self) -> bool {
+        !self.backend.has_virtual_time() && self.clock != Some(Clock::Stepped)
+    }
+
     /// Whether the nodes joined through seed nodes. A warm boot has a boot time too, but it says nothing about
     /// the protocol.
     pub fn boots_by_joining(&self) -> bool {
@@ -182,6 +217,7 @@ impl Conditions {
             fidelity: scenario.clock().is_none().then(|| scenario.run.fidelity.to_string()),
             model_of: scenario.node.capabilities.model_of.map(str::to_owned),
             network: Network::new(scenario),
+            gossip: Gossip::new(scenario),
             workload: Workload {
                 writes_per_second: writes / phases.measure.as_secs_f64(),
                 writers: (writers < cluster.nodes).then_some(writers as u64),
@@ -194,6 +230,7 @@ impl Conditions {
             },
             trace: workload.trace.as_ref().map(|trace| TraceStats::new(trace, phases.measure)),
             measured_seconds: phases.measure.as_secs_f64(),
+            omits_crash_round: !phases.crash_round && !scenario.has_crash_round_by_default(),
             ..Self::default()
         };
         conditions.count_events(faults, joined as u64, plan.leaves.len() as u64);

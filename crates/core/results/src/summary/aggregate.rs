@@ -15,7 +15,7 @@ impl MergedHistograms {
     /// Adds the distributions that are valid in this run.
     pub(super) fn add(&mut self, run: &Run) {
         for distribution in Histograms::metrics() {
-            let is_valid = run.verdict.status.is_valid() || run.metrics.valid(distribution).is_some();
+            let is_valid = !run.verdict.status.is_distorted() || run.metrics.valid(distribution).is_some();
             let histogram = if is_valid { run.recording.histograms.get(distribution) } else { None };
 
             if run.samples(distribution).total() != histogram.map_or(0, Histogram::count) {

@@ -1,12 +1,15 @@
 //! Builds a [`Summary`] from runs that finish in any order.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    mem::take,
+};
 
 use super::aggregate::{MergedHistograms, aggregate};
 use crate::{
     CheapestPassing, Difference, Headline, Histograms, Invocation, Metric, Metrics, Point, Problem,
-    RatioMetric, Report, Row, Run, RunEntry, Setup, Status, Summary, Threshold, Verdict, is_sync_behind,
-    mean, merge_warnings, metric, warning::SEVERE_ERROR,
+    RatioMetric, Report, Row, Run, RunEntry, Setup, Status, Summary, Threshold, Verdict, VerdictStatus,
+    is_sync_behind, mean, merge_warnings, metric, warning::SEVERE_ERROR,
 };
 
 /// The variants that ratios refer to.
@@ -19,7 +22,7 @@ pub struct RatioVariants {
 }
 
 /// Collects runs. Create it with the plan, call [`add`](Self::add) for each result, and take a
-/// [`summary`](Self::summary) at any time. Runs that are still missing make their rows invalid.
+/// [`summary`](Self::summary) at any time. Runs that are still missing leave their rows stopped.
 #[derive(Default)]
 pub struct SummaryBuilder {
     /// The thresholds to evaluate.
@@ -41,6 +44,8 @@ pub struct SummaryBuilder {
 struct RowData {
     /// The indexes of its runs, in the order of their repetitions.
     runs: Vec<usize>,
+    /// The largest [`coverage`] of its runs. Only the runs that have it count.
+    coverage: f64,
     histograms: MergedHistograms,
     first_run: Option<Run>,
     /// The largest fraction of a run's traffic that may be missing because values repeat.
@@ -53,6 +58,7 @@ struct RunData {
     row: usize,
     verdict: Verdict,
     metrics: Option<Metrics>,
+    coverage: f64,
 }
 
 impl SummaryBuilder {
@@ -86,7 +92,12 @@ impl SummaryBuilder {
             }
 
             rows[row].runs.push(runs.len());
-            runs.push(RunData { row, verdict: Verdict::from_iter([Problem::MissingVariant]), metrics: None });
+            runs.push(RunData {
+                row,
+                verdict: Verdict::from_iter([Problem::MissingVariant]),
+                metrics: None,
+                coverage: 0.0,
+            });
             let repetition = rows[row].runs.len() as u64;
             outline.runs.push(RunEntry { variant, point, seed, repetition, ..RunEntry::default() });
         }
@@ -113,6 +124,7 @@ impl SummaryBuilder {
         let data = &mut self.runs[index];
         data.verdict = run.verdict.clone();
         data.metrics = Some(run.metrics.clone());
+        data.coverage = coverage(run);
 
         let entry = &mut self.outline.runs[index];
         entry.verdict = Some(run.verdict.status);
@@ -120,6 +132,20 @@ impl SummaryBuilder {
         let is_first = entry.repetition == 1;
 
         let row = &mut self.outline.rows[data.row];
+        let data = &mut self.rows[data.row];
+        if coverage(run) < data.coverage {
+            return;
+        }
+        if coverage(run) > data.coverage {
+            *row = Row {
+                variant: take(&mut row.variant),
+                point: take(&mut row.point),
+                differences: take(&mut row.differences),
+                ..Row::default()
+            };
+            *data = RowData { runs: take(&mut data.runs), coverage: coverage(run), ..RowData::default() };
+        }
+
         row.samples.add(run);
         row.not_checked = row.not_checked.or(run.details.not_checked);
         if is_first || row.conditions.is_none() {
@@ -130,7 +156,6 @@ impl SummaryBuilder {
             row.stages.clone_from(&run.details.stages);
         }
 
-        let data = &mut self.rows[data.row];
         data.histograms.add(run);
         data.values_error = data.values_error.max(run.details.repeated_values_error);
         data.is_strategy = run.details.strategy.as_ref().is_some_and(|strategy| strategy.name == row.variant);
@@ -161,7 +186,11 @@ impl SummaryBuilder {
     pub fn report(&self) -> Report {
         Report {
             summary: self.summary(),
-            histograms: if self.is_sweep { Vec::new() } else { self.histograms().collect() },
+            histograms: if self.outline.shows_histograms() {
+                self.histograms().collect()
+            } else {
+                Vec::new()
+            },
             first_runs: self.rows.iter().filter_map(|row| row.first_run.clone()).collect(),
             scenario_toml: None,
         }
@@ -184,10 +213,11 @@ impl SummaryBuilder {
         let mut verdicts = Vec::new();
         for (row, data) in summary.rows.iter_mut().zip(&self.rows) {
             let runs = data.runs.iter().map(|&index| &self.runs[index]);
-            let values: Vec<_> = runs.clone().filter_map(|run| run.metrics.as_ref()).collect();
+            let counted = runs.clone().filter(|run| run.coverage == data.coverage);
+            let values: Vec<_> = counted.filter_map(|run| run.metrics.as_ref()).collect();
             row.status =
                 data.runs.iter().map(|&index| summary.runs[index].status()).max().unwrap_or_default();
-            row.metrics = aggregate(&values, &data.histograms, row.status == Status::Ok);
+            row.metrics = aggregate(&values, &data.histograms, row.status != Status::Invalid);
 
             let codes: BTreeSet<_> = runs
                 .clone()
@@ -245,7 +275,7 @@ impl SummaryBuilder {
     /// Whether a row's traffic can be taken at face value.
     fn is_fit(&self, rows: &[Row], index: usize) -> bool {
         let row = &rows[index];
-        row.status != Status::Invalid
+        row.status.is_valid()
             && self.rows[index].values_error < SEVERE_ERROR
             && !row.warnings.iter().any(|code| is_sync_behind(code))
             && !row.metrics.has_lost_data()
@@ -309,6 +339,12 @@ impl SummaryBuilder {
             pairs.map(|(above, below)| Some(traffic(above)? / traffic(below)?)).collect::<Option<_>>()?;
         Some(mean(&ratios).0).filter(|ratio| ratio.is_finite())
     }
+}
+
+/// The seconds that a stopped run measured, or infinity for any other. A row describes its finished runs, or else
+/// its longest stopped one, because a run that has only just begun would distort the mean.
+fn coverage(run: &Run) -> f64 {
+    if run.verdict.status == VerdictStatus::Stopped { run.conditions.measured_seconds } else { f64::INFINITY }
 }
 
 impl From<Run> for Report {

@@ -85,6 +85,8 @@ fn difference(
         metric::BANDWIDTH => Some(WIRE_TOLERANCE),
         metric::PACKETS => Some(PACKETS_TOLERANCE),
         _ if !metric.is_latency() => None,
+        // Both take their latencies from the same model, so agreement would prove nothing.
+        _ if !variant.conditions.is_real_time() && !reference.conditions.is_real_time() => None,
         _ if metric.group == MetricGroup::Convergence => {
             Some(LATENCY_TOLERANCE.max(gossip_interval.as_secs_f64() / expected.max(1e-6)))
         }
@@ -165,13 +167,13 @@ mod tests {
         let all = differences(&[&sim, &local], Duration::from_millis(200));
 
         let within = |metric| find(&all, metric).within;
-        assert_eq!(within("bandwidth"), Some(true));
+        assert_eq!(within("bandwidth-mean"), Some(true));
         assert_eq!(within("packets"), Some(false));
-        assert_eq!(within("first-dead"), Some(true));
+        assert_eq!(within("first-dead-p50"), Some(true));
         // The difference of 190 ms is 95% of the reference, but less than one gossip interval.
-        assert_eq!(within("convergence"), Some(true));
+        assert_eq!(within("convergence-p50"), Some(true));
 
-        let wire = find(&all, "bandwidth");
+        let wire = find(&all, "bandwidth-mean");
         assert_eq!((wire.variant.as_str(), wire.reference.as_str()), ("sim", "local"));
         assert!(wire.fraction().is_some_and(|fraction| (fraction - 0.029).abs() < 1e-9));
         assert!(wire.allowed_fraction().is_some_and(|fraction| (fraction - 0.03).abs() < 1e-9));
@@ -182,7 +184,7 @@ mod tests {
         let few = variant("sim", 1.0, 1.0, (19, 5_000_000), (0, 0));
         let many = variant("local", 1.0, 1.0, (20, 1_000_000), (0, 0));
         let all = differences(&[&few, &many], Duration::ZERO);
-        let dead = find(&all, "first-dead");
+        let dead = find(&all, "first-dead-p50");
         assert_eq!((dead.within, dead.fraction()), (None, Some(4.0)));
     }
 

@@ -122,7 +122,7 @@ impl LoadResult {
 
     /// Whether the sustained rate is final.
     pub fn is_conclusive(&self) -> bool {
-        self.confirmed || self.status != Status::Invalid
+        self.confirmed || self.status.is_valid()
     }
 
     /// Whether the search ended at a step that failed because something disturbed it.

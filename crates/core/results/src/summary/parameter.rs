@@ -23,7 +23,7 @@ const NOUNS: [(&str, &str); 13] = [
     ("fault.for", "fault duration"),
     ("node.suspicion_mult", "suspicion multiplier"),
     ("node.retransmit_mult", "retransmit multiplier"),
-    ("node.sync_interval", "sync interval"),
+    ("node.sync_interval", "interval"),
 ];
 
 /// Keys whose values are fractions from 0 to 1.

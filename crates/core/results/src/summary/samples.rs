@@ -50,6 +50,7 @@ impl Samples {
     pub fn too_few_for(&self, metric: Metric) -> Option<u64> {
         let needed = match metric.statistic? {
             Statistic::P90 => P90_SAMPLES_MIN,
+            Statistic::P95 => 2 * P90_SAMPLES_MIN,
             Statistic::P99 => P99_SAMPLES_MIN,
             Statistic::P999 => 10 * P99_SAMPLES_MIN,
             Statistic::Mean | Statistic::P50 | Statistic::Max => return None,

@@ -15,11 +15,18 @@ pub enum Status {
     Pass,
     /// The result is valid and fails a threshold.
     Fail,
-    /// A run is missing, incomplete or distorted by an overloaded machine.
+    /// The command ended early. What it measured is valid, but passes no threshold.
+    Stopped,
+    /// A run failed, lacks data or was distorted by an overloaded machine.
     Invalid,
 }
 
 impl Status {
+    /// Whether the result is complete and valid, so that conclusions may be drawn from it.
+    pub fn is_valid(self) -> bool {
+        self < Self::Stopped
+    }
+
     /// `PASS` or `FAIL`.
     pub const fn from_passed(passed: bool) -> Self {
         if passed { Self::Pass } else { Self::Fail }
@@ -32,6 +39,7 @@ impl fmt::Display for Status {
             Self::Ok => "OK",
             Self::Pass => "PASS",
             Self::Fail => "FAIL",
+            Self::Stopped => "STOPPED",
             Self::Invalid => "INVALID",
         })
     }

@@ -40,6 +40,9 @@ pub struct Check {
     pub is_lower_bound: bool,
     /// Whether the value comes from an incomplete run or an overloaded machine.
     pub is_invalid: bool,
+    /// Whether the row was stopped early, so that it can't pass whatever the value.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_stopped: bool,
     /// The sample count, if the value is a percentile that has too few samples to be reliable.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub insufficient_sample_count: Option<u64>,
@@ -67,6 +70,7 @@ impl Check {
             unit,
             is_lower_bound: value.is_some_and(|value| value.is_lower_bound),
             is_invalid: value.is_some_and(|value| value.is_invalid),
+            is_stopped: false,
             insufficient_sample_count: None,
             missing_samples: None,
         }
@@ -107,6 +111,9 @@ impl fmt::Display for Check {
         if let Some(MissingSamples { metric, count }) = &self.missing_samples {
             write!(out, ", but {} {metric}", units::count(*count))?;
         }
+        if self.is_stopped {
+            out.write_str(" when stopped")?;
+        }
         Ok(())
     }
 }
@@ -125,9 +132,11 @@ pub(crate) fn evaluate(threshold: &Threshold, all: &[Threshold], rows: &mut [Row
         });
 
         let row_thresholds = all.iter().filter(|other| row.point.is_selected(&row.variant, other.selector()));
+        let is_stopped = row.status == Status::Stopped;
         let check = Check {
+            is_stopped,
             insufficient_sample_count: row.samples.too_few_for(metric),
-            ..Check::new(row.name(), passed, value, metric.unit)
+            ..Check::new(row.name(), passed && !is_stopped, value, metric.unit)
         };
         let check = check.require_all_samples(threshold, &row.metrics, row_thresholds);
 

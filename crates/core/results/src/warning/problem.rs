@@ -91,6 +91,8 @@ pub enum Problem {
     ReplacedSeeds { seeds: u64 },
     /// Events had not reached all nodes when the run ended.
     NotConverged(MissingEvents),
+    /// The crash round was skipped, because the cluster had not recovered from its faults.
+    NoCrashRound,
     /// This many nodes hold other data than the rest, or received a value with a wrong checksum.
     Diverged { nodes: u64 },
 
@@ -191,6 +193,8 @@ pub enum Problem {
 pub enum Severity {
     /// Worth knowing about, but the metrics are valid.
     Warning,
+    /// The metrics are valid, but cover less than was planned.
+    Stopped,
     /// The machine was overloaded, which distorted latencies only.
     Delayed,
     /// The machine was overloaded, which distorted both latencies and bandwidth.
@@ -204,6 +208,7 @@ impl Severity {
     pub const fn status(self) -> VerdictStatus {
         match self {
             Self::Warning => VerdictStatus::Valid,
+            Self::Stopped => VerdictStatus::Stopped,
             Self::Delayed | Self::Saturated => VerdictStatus::Saturated,
             Self::Invalid => VerdictStatus::Invalid,
         }
@@ -239,6 +244,7 @@ impl Problem {
             Self::ShortProbeTimeout { .. } => "short-probe-timeout",
             Self::ReplacedSeeds { .. } => "replaced-seeds",
             Self::NotConverged(_) => "not-converged",
+            Self::NoCrashRound => "no-crash-round",
             Self::Diverged { .. } => "diverged",
             Self::NoLeader(_) => "no-leader",
             Self::TwoLeaders { .. } => "two-leaders",
@@ -274,9 +280,8 @@ impl Problem {
     /// The effect on the verdict.
     pub fn severity(&self) -> Severity {
         match self {
-            Self::Interrupted
-            | Self::MissingVariant
-            | Self::RunFailed
+            Self::Interrupted | Self::MissingVariant => Severity::Stopped,
+            Self::RunFailed
             | Self::NothingMeasured
             | Self::IncompleteBoot { .. }
             | Self::IncompleteState { .. }

@@ -57,6 +57,8 @@ pub enum VerdictStatus {
     /// The metrics describe the protocol.
     #[default]
     Valid,
+    /// The metrics describe the protocol, but only until the user interrupted the run.
+    Stopped,
     /// The machine was overloaded, so the metrics describe the machine.
     Saturated,
     /// Data is missing, so the metrics have no meaning.
@@ -67,6 +69,11 @@ impl VerdictStatus {
     /// Whether the metrics may be compared with those of other runs.
     pub fn is_valid(self) -> bool {
         self == Self::Valid
+    }
+
+    /// Whether some of the metrics are wrong.
+    pub fn is_distorted(self) -> bool {
+        self > Self::Stopped
     }
 }
 
@@ -92,7 +99,7 @@ impl Verdict {
         self.worsen(severity.status(), severity == Severity::Delayed, delay_us);
         self.unfinished |= problem.is_unfinished();
 
-        let invalidates = severity != Severity::Warning;
+        let invalidates = severity.status().is_distorted();
         let position = if invalidates { self.reasons().count() } else { self.warnings.len() };
         self.warnings.insert(
             position,
@@ -118,7 +125,9 @@ impl Verdict {
     /// Whether metrics with this basis can be trusted.
     pub(crate) const fn trusts(&self, basis: Basis) -> bool {
         match (self.status, basis) {
-            (VerdictStatus::Valid, _) | (VerdictStatus::Saturated, Basis::Facts) => true,
+            (VerdictStatus::Valid | VerdictStatus::Stopped, _) | (VerdictStatus::Saturated, Basis::Facts) => {
+                true
+            }
             (VerdictStatus::Saturated, Basis::Bytes) => self.latency_only,
             (VerdictStatus::Saturated, Basis::Times) | (VerdictStatus::Invalid, _) => false,
         }
@@ -126,14 +135,14 @@ impl Verdict {
 
     fn worsen(&mut self, status: VerdictStatus, latency_only: bool, delay_us: Option<u64>) {
         // A reason without a delay affects all latencies, so it overrides any delay.
-        let affects_all = !status.is_valid() && delay_us.is_none()
-            || !self.status.is_valid() && self.machine_delay_us.is_none();
+        let affects_all = status.is_distorted() && delay_us.is_none()
+            || self.status.is_distorted() && self.machine_delay_us.is_none();
         self.machine_delay_us = if affects_all { None } else { self.machine_delay_us.max(delay_us) };
 
-        if !status.is_valid() {
+        if status.is_distorted() {
             self.latency_only = latency_only && self.trusts(Basis::Bytes);
-            self.status = self.status.max(status);
         }
+        self.status = self.status.max(status);
     }
 }
 
@@ -151,7 +160,9 @@ mod tests {
         let saturated = || drops(Severity::Saturated);
         assert_eq!(status(vec![drops(Severity::Warning)]), VerdictStatus::Valid);
         assert_eq!(status(vec![saturated(), drops(Severity::Warning)]), VerdictStatus::Saturated);
-        assert_eq!(status(vec![Problem::Interrupted, saturated()]), VerdictStatus::Invalid);
+        assert_eq!(status(vec![Problem::Interrupted, drops(Severity::Warning)]), VerdictStatus::Stopped);
+        assert_eq!(status(vec![Problem::Interrupted, saturated()]), VerdictStatus::Saturated);
+        assert_eq!(status(vec![Problem::RunFailed, saturated()]), VerdictStatus::Invalid);
     }
 
     #[test]
@@ -166,7 +177,9 @@ mod tests {
         assert_eq!(trusted(&[&delayed, &delayed]), [true, false, true]);
         assert_eq!(trusted(&[&delayed, &lossy]), [false, false, true]);
         assert_eq!(trusted(&[&lossy, &delayed]), [false, false, true]);
-        assert_eq!(trusted(&[&Problem::Interrupted, &delayed]), [false, false, false]);
+        assert_eq!(trusted(&[&Problem::Interrupted]), [true, true, true]);
+        assert_eq!(trusted(&[&Problem::Interrupted, &delayed]), [true, false, true]);
+        assert_eq!(trusted(&[&Problem::RunFailed, &delayed]), [false, false, false]);
     }
 
     #[test]

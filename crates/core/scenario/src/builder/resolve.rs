@@ -1,8 +1,12 @@
 //! Turns the merged layers into a [`Scenario`], filling in the defaults that depend on other keys.
 
 use crate::{
-    Clock, Fault, Scenario, ScenarioBuilder, ScenarioError, Trace, protocols::PRESET, rules,
-    settings::network::SIMULATED_LATENCY, workload::rate,
+    Boot, Clock, Fault, Scenario, ScenarioBuilder, ScenarioError, Trace,
+    protocols::PRESET,
+    rules,
+    seeds::{self, Seeds},
+    settings::network::SIMULATED_LATENCY,
+    workload::rate,
 };
 
 impl ScenarioBuilder {
@@ -55,14 +59,16 @@ impl ScenarioBuilder {
             scenario.network.latency = SIMULATED_LATENCY;
         }
 
-        let workload = &mut scenario.workload;
         if is_unset(rate::KEY) && !scenario.writes.is_empty() {
-            workload.writes_per_second = 0.0;
+            scenario.workload.writes_per_second = 0.0;
         }
-        let has_churn =
-            workload.joins_per_second + workload.leaves_per_second > 0.0 || workload.trace.is_some();
-        if is_unset("phases.crash_rounds") && (has_churn || !scenario.faults.is_empty()) {
-            scenario.phases.crash_rounds = 0;
+        if is_unset("phases.crash_round") {
+            scenario.phases.crash_round = scenario.has_crash_round_by_default();
+        }
+
+        let cluster = &mut scenario.cluster;
+        if is_unset(seeds::KEY) && cluster.boot == Boot::Join {
+            cluster.seeds = Seeds::Count(cluster.seeds.count().min(cluster.nodes - 1));
         }
     }
 

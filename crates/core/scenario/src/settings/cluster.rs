@@ -33,15 +33,10 @@ pub struct ClusterSettings {
     pub boot: Boot,
     /// Seed nodes that new and restarted nodes join through, as a count or a list such as `[0, 1, 2]`. A
     /// count selects the lowest-numbered nodes that aren't stopped by a fault, while listed nodes remain
-    /// seeds regardless of faults.
+    /// seeds regardless of faults. In a tiny cluster that boots by joining, the default leaves one node to join.
     #[default(Seeds::Count(3))]
     #[serde(with = "As::<Seeds>")]
     pub seeds: Seeds,
-    /// Number of random peers that each node dials. Applies only to programs without peer discovery, such
-    /// as `--program libp2p-gossipsub`.
-    #[default(10)]
-    #[serde(with = "Integer::<1, 64>")]
-    pub connections: usize,
     /// Which nodes own keys at startup.
     #[default(Owners::All)]
     pub owners: Owners,

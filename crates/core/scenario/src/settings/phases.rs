@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use rumormill_protocol::settings::{As, DAY, Integer, Span};
+use rumormill_protocol::settings::{As, DAY, Span};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use smart_default::SmartDefault;
@@ -33,11 +33,10 @@ pub struct Phases {
     #[serde(with = "Span::<0, DAY>")]
     pub cool_down: Duration,
     /// Whether to measure detection latency after the cool-down, by crashing 10% of the nodes (at most 30)
-    /// with no writes running. Scenarios with faults or churn have no crash round. Use `repetitions` for
-    /// more samples.
-    #[default(1)]
-    #[serde(with = "Integer::<0, 1>")]
-    pub crash_rounds: usize,
+    /// with no writes running. Defaults to false with faults, churn or a trace. If you enable it there, the
+    /// cluster must recover during the cool-down. Use `repetitions` for more samples.
+    #[default(true)]
+    pub crash_round: bool,
 }
 
 impl Phases {

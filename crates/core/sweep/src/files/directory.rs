@@ -57,7 +57,13 @@ impl RunDirectory {
     pub fn claim(requested: Option<&Path>, existing: OverwritePolicy, scenario: &str) -> Result<Self, Error> {
         let directory = match requested {
             Some(path) => Self::open(path, existing, !path.exists())?,
-            None => Self::open(&Self::create_timestamped(scenario)?, existing, true)?,
+            None => {
+                let path = Self::create_timestamped(scenario).map_err(|error| match error {
+                    Error::Input { .. } => error.hint("use `--out DIR` to save the result elsewhere"),
+                    other => other,
+                })?;
+                Self::open(&path, existing, true)?
+            }
         };
 
         directory.try_writing().map_err(|error| {

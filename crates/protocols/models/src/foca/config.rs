@@ -7,7 +7,7 @@ use std::{
 
 use foca::{Config, PeriodicParams};
 use rumormill_protocol::{
-    Preset, ProtocolCapabilities, SettingConflict, Settings, choices,
+    Preset, ProtocolCapabilities, SettingConflict, Settings, SuspicionTimeout, choices,
     settings::{Integer, Interval, Number},
 };
 use schemars::JsonSchema;
@@ -131,6 +131,10 @@ impl Settings for FocaSettings {
             period: self.probe_period,
             probe_timeout: Some(self.probe_rtt),
             gossip_interval: self.gossip_frequency,
+            fanout: Some(self.gossip_members),
+            suspicion_timeout: Some(SuspicionTimeout::Logarithmic(
+                self.probe_period.mul_f64(self.suspicion_mult),
+            )),
             writes_are_events: true,
             write_bytes_max: Some(WRITE_BYTES_MAX - KEY_BYTES),
             may_lose_writes: true,

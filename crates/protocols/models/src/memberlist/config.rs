@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use rumormill_protocol::{
-    NodeId, Preset, ProtocolCapabilities, SettingConflict, Settings, choices,
+    NodeId, Preset, ProtocolCapabilities, SettingConflict, Settings, SuspicionTimeout, choices,
     settings::{As, DAY, Integer, Interval, Span, cluster_wide},
 };
 use schemars::JsonSchema;
@@ -245,6 +245,10 @@ impl Settings for MemberlistSettings {
             period: self.probe_interval,
             probe_timeout: Some(self.probe_timeout),
             gossip_interval: self.gossip_interval,
+            fanout: Some(self.gossip_nodes),
+            suspicion_timeout: Some(SuspicionTimeout::Logarithmic(
+                self.probe_interval * self.suspicion_mult as u32,
+            )),
             writes_are_events: true,
             leave_time: super::leave::max_duration(self.serf),
             write_bytes_max: Some(write_bytes_max),

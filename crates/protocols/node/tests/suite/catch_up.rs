@@ -64,7 +64,7 @@ fn returning_nodes_catch_up_within_two_seconds() {
 
 #[test]
 fn the_tree_heals_a_partition_with_few_duplicates() {
-    let mut world = healed_cluster(&Config::default(), NODES / 2);
+    let mut world = healed_cluster(&with_sync("delta-tree"), NODES / 2);
     let values_before = world.values;
     world.run(Duration::from_secs(20));
 

@@ -2,13 +2,13 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use crate::world::{World, contact, put, with_peers};
+use crate::world::{World, contact, put, with_peers, with_sync};
 use rumormill_node::{Config, Peers};
 use rumormill_protocol::{Command, ConnectionEvent, Event, NodeId, Protocol, Status};
 
 #[test]
 fn crash_is_detected_in_time_without_false_positives() {
-    let config = Config::default();
+    let config = with_sync("delta-tree");
     let mut world = World::warm(40, &config);
     world.run(Duration::from_secs(20));
     assert!(world.events.is_empty(), "nothing happens in a healthy cluster: {:?}", world.events);
@@ -62,7 +62,7 @@ fn every_write_reaches_everyone_once_under_every_strategy() {
 #[test]
 fn many_nodes_that_join_and_write_together_agree() {
     const NODES: u32 = 200;
-    let mut world = World::idle(NODES, &Config::default());
+    let mut world = World::idle(NODES, &with_sync("delta-tree"));
     world.command(NodeId(0), Command::Join { seeds: Vec::new() });
     for number in 1..NODES {
         world.command(NodeId(number), Command::Join { seeds: vec![contact(0)] });
@@ -84,7 +84,7 @@ fn many_nodes_that_join_and_write_together_agree() {
 
 #[test]
 fn joining_nodes_learn_all_members_and_state() {
-    let mut world = World::idle(25, &Config::default());
+    let mut world = World::idle(25, &with_sync("delta-tree"));
     world.command(NodeId(0), Command::Join { seeds: Vec::new() });
     world.command(NodeId(0), put("k1"));
     for number in 1..25 {
@@ -130,7 +130,7 @@ fn a_new_member_that_nobody_knows_announces_itself() {
 
 #[test]
 fn node_declared_dead_during_an_outage_refutes_and_rejoins() {
-    let mut world = World::warm(20, &Config::default());
+    let mut world = World::warm(20, &with_sync("delta-tree"));
     world.run(Duration::from_secs(5));
     let lost = NodeId(3);
     let away = world.nodes[lost.index()].take();
@@ -145,7 +145,7 @@ fn node_declared_dead_during_an_outage_refutes_and_rejoins() {
 
 #[test]
 fn two_ends_that_disagree_about_their_connection_stop_sending_hellos() {
-    let mut world = World::warm(2, &Config::default());
+    let mut world = World::warm(2, &with_sync("delta-tree"));
     world.run(Duration::from_secs(1));
     let before = world.hellos;
 
@@ -162,7 +162,7 @@ fn two_ends_that_disagree_about_their_connection_stop_sending_hellos() {
 
 #[test]
 fn a_member_that_leaves_is_not_suspected() {
-    let mut world = World::warm(20, &Config::default());
+    let mut world = World::warm(20, &with_sync("delta-tree"));
     world.run(Duration::from_secs(5));
     world.command(NodeId(4), Command::Leave);
     world.run(Duration::from_secs(20));

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use crate::world::{World, put};
+use crate::world::{World, put, with_sync};
 use rumormill_node::{Body, Config, Wave};
 use rumormill_protocol::{Event, MessageCategory, NodeId};
 
@@ -40,7 +40,7 @@ fn spread(world: &mut World, writes: u32, interval: Duration) -> (Vec<Duration>,
 
 #[test]
 fn along_a_tree_each_node_receives_a_write_once_and_immediately() {
-    let config = Config::default();
+    let config = with_sync("delta-tree");
     let mut world = World::warm(NODES, &config);
     world.run(Duration::from_secs(2));
 
@@ -86,7 +86,7 @@ fn stream(world: &mut World, writes: u32, interval: Duration) -> (Vec<Duration>,
 
 #[test]
 fn concurrent_writes_share_one_shallow_tree() {
-    let config = Config { batch_interval: Duration::ZERO, ..Config::default() };
+    let config = Config { batch_interval: Duration::ZERO, ..with_sync("delta-tree") };
     let mut world = World::warm(NODES, &config);
     world.run(Duration::from_secs(2));
 
@@ -104,7 +104,7 @@ fn concurrent_writes_share_one_shallow_tree() {
 #[ignore = "slow: simulates many neighbor rotations"]
 fn a_tree_stays_shallow_while_neighbors_change() {
     let rotate_every = Duration::from_secs(60);
-    let config = Config { rotate_every, ..Config::default() };
+    let config = Config { rotate_every, ..with_sync("delta-tree") };
     let mut world = World::warm(NODES, &config);
     world.run(Duration::from_secs(2));
 
@@ -120,7 +120,7 @@ fn a_tree_stays_shallow_while_neighbors_change() {
 
 #[test]
 fn a_tree_that_loses_nodes_repairs_itself() {
-    let config = Config::default();
+    let config = with_sync("delta-tree");
     let mut world = World::warm(NODES, &config);
     world.run(Duration::from_secs(2));
     spread(&mut world, 5, Duration::from_secs(3));
@@ -138,7 +138,7 @@ fn a_tree_that_loses_nodes_repairs_itself() {
 #[test]
 fn forged_waves_cause_no_storm_and_writes_still_arrive() {
     for epochs in [[0, u64::MAX / 3, u64::MAX / 3 * 2], [5, u64::MAX / 2, u64::MAX]] {
-        let mut world = World::warm(10, &Config::default());
+        let mut world = World::warm(10, &with_sync("delta-tree"));
         world.run(Duration::from_secs(5));
 
         for (to, epoch) in (0..9).map(NodeId).zip(epochs.into_iter().cycle()) {

@@ -37,7 +37,7 @@ const OVERWRITE: [&str; 4] = [
     "cluster.keys_per_node=1",
     "phases.measure=10s",
     r#"write=[{at = "1s", node = 0}, {at = "1001ms", node = 0}]"#,
-    "phases.crash_rounds=0",
+    "phases.crash_round=false",
 ];
 
 /// The outcome of one conformance check.

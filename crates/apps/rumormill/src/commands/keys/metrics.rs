@@ -9,22 +9,23 @@ const HEAD: &str = "Use these names in thresholds, as in --threshold 'convergenc
     latency is the time for a write to reach every node, and detection latency is the time for every node to \
     declare a crashed node dead.";
 
-const TAIL: &str = "Metrics marked with * are distributions, which also accept -mean, -p50, -p90, -p99, \
-    -p999 and -max. The bare name is the mean for bandwidth, and otherwise the median. bandwidth-for-TYPE is \
-    the bandwidth of one message type, such as bandwidth-for-delta. `load` adds sustained, highest-passing \
-    and convergence-limit.";
+const TAIL: &str = "Metrics marked with * are distributions, which take -mean, -p50, -p90, -p95, -p99, \
+    -p999 or -max. Files always name the statistic. In thresholds and options, the bare name is the mean for \
+    bandwidth, and otherwise the median. bandwidth-for-TYPE is the bandwidth of one message type, such as \
+    bandwidth-for-delta. `load` adds sustained, highest-passing and convergence-limit.";
 
 /// Lists each metric's name and label, grouped by section. A distribution has a single line.
 pub(super) fn list(shows_all: bool) -> String {
     let rows = shown_rows(shows_all);
-    let width = rows.iter().map(|row| row.name().len()).max().unwrap_or(0);
+    let width = rows.iter().map(|row| row.base_name.len()).max().unwrap_or(0);
 
     let mut text = paragraph("", HEAD);
     for group in rows.chunk_by(|left, right| left.group == right.group) {
         text += &format!("\n{}\n", group[0].group);
         for row in group {
             let marker = if row.statistic.is_some() { " *" } else { "" };
-            text += &paragraph(&format!("  {row:width$}  "), &format!("{}{marker}", row.description));
+            text +=
+                &paragraph(&format!("  {:width$}  ", row.base_name), &format!("{}{marker}", row.description));
         }
     }
 

@@ -75,7 +75,7 @@ impl WriteSpread {
     pub(super) fn report(mut self, run: &mut Run) {
         self.latencies_us.add_to(&mut self.pairs.observed);
         run.set_distribution(metric::DELIVERY, self.pairs);
-        run.set_distribution(metric::CONVERGENCE_99, self.reach_99);
+        run.set_distribution(metric::TIME_TO_99PCT, self.reach_99);
         run.set_distribution(metric::CONVERGENCE, self.reach_all);
 
         run.metrics.set_optional(metric::RELIABILITY, self.over_time.reliability());

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, ops::Range};
 
 use rumormill_protocol::{NodeId, Time};
-use rumormill_results::{CensoredHistogram, Run, metric};
+use rumormill_results::{CensoredHistogram, Histograms, Run, metric};
 
 use crate::{collector::zone_times::ZoneTimes, truth::ZoneMap};
 
@@ -16,6 +16,8 @@ pub(super) struct Failures {
     /// Crashes of nodes whose join or restart was still spreading. Some observers have nothing to detect, so these
     /// have no latency, but they can be missed.
     early_crashes: BTreeMap<NodeId, Crash>,
+    /// The latencies of an earlier phase.
+    pub(super) earlier: Histograms,
 }
 
 #[derive(Debug, Default)]
@@ -120,10 +122,11 @@ impl Failures {
     /// `histograms`.
     pub(super) fn report(&self, end: Time, live: &[bool], run: &mut Run) {
         let observer_count = live.iter().filter(|&&live| live).count();
-        let mut first_suspect = CensoredHistogram::default();
-        let mut first_dead = CensoredHistogram::default();
-        let mut all_dead = CensoredHistogram::default();
-        let mut pairs = CensoredHistogram::default();
+        let earlier = |metric| CensoredHistogram::from(self.earlier.get(metric).cloned().unwrap_or_default());
+        let mut first_suspect = earlier(metric::FIRST_SUSPECT);
+        let mut first_dead = earlier(metric::FIRST_DEAD);
+        let mut all_dead = earlier(metric::DETECTION);
+        let mut pairs = earlier(metric::DETECTION_PER_OBSERVER);
 
         for crash in self.crashes.values() {
             let waited = end - crash.at;

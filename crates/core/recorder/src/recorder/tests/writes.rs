@@ -44,12 +44,12 @@ fn write_latency_counts_from_the_scheduled_time_at_each_other_node() {
     ));
     assert_eq!(
         (
-            convergence.samples(metric::CONVERGENCE_99).observed,
+            convergence.samples(metric::TIME_TO_99PCT).observed,
             convergence.samples(metric::CONVERGENCE).observed
         ),
         (1, 1)
     );
-    assert!(near(slowest_us(&convergence, metric::CONVERGENCE_99), 400_000));
+    assert!(near(slowest_us(&convergence, metric::TIME_TO_99PCT), 400_000));
     assert!(near(slowest_us(&convergence, metric::CONVERGENCE), 400_000));
 
     // The last pair was missing for 8 s, from 3 s until the end.

@@ -47,9 +47,10 @@ pub(super) const PANELS: [Panel; 7] = [
     },
     Panel {
         metrics: &[
-            "convergence",
+            "convergence-p50",
             "convergence-mean",
             "convergence-p90",
+            "convergence-p95",
             "convergence-p99",
             "convergence-max",
         ],
@@ -64,7 +65,7 @@ pub(super) const PANELS: [Panel; 7] = [
         )
     },
     Panel {
-        metrics: &["bandwidth"],
+        metrics: &["bandwidth-mean"],
         ..panel(
             "Bandwidth sent per node",
             Unit::Rate,

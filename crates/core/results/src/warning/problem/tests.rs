@@ -50,6 +50,7 @@ fn examples() -> Vec<Problem> {
         ColdDetector { age_us: 10_000_000, needed_us: 60_000_000, is_assumed: true },
         ReplacedSeeds { seeds: 3 },
         NotConverged(MissingEvents { writes: 12, failures: 1, ..MissingEvents::default() }),
+        NoCrashRound,
         Diverged { nodes: 2 },
         NoLeader(NoLeaderReason::NoMajority { up: 2, members: 5 }),
         TwoLeaders {
@@ -140,6 +141,7 @@ fn reference_page_lists_every_problem() {
     for problem in examples() {
         let effect = match problem.severity() {
             Severity::Warning => "warning",
+            Severity::Stopped => "stopped",
             Severity::Delayed => "saturated (times)",
             Severity::Saturated => "saturated",
             Severity::Invalid => "invalid",

@@ -38,6 +38,9 @@ impl fmt::Display for Problem {
                 "The run was interrupted, so the metrics cover only part of it. {RERUN_HINT}"),
             Self::MissingVariant => write!(out,
                 "The command stopped before all runs were measured. {RERUN_HINT}"),
+            Self::NoCrashRound => write!(out,
+                "The crash round was skipped because the cluster had not recovered from its faults. Let \
+                 every fault end, or increase phases.cool_down."),
             Self::RunFailed => write!(out,
                 "The cluster failed to start or stopped early. See standard error for the cause."),
             Self::NothingMeasured => write!(out,

@@ -407,7 +407,7 @@ pub(crate) fn with_sync(name: &str) -> Config {
 /// The default settings, with the strategy that pushes writes to this kind of peers.
 pub(crate) fn with_peers(peers: Peers) -> Config {
     match peers {
-        Peers::Sticky => Config::default(),
+        Peers::Sticky => with_sync("delta-tree"),
         Peers::Uniform => with_sync("rumor"),
     }
 }

@@ -18,19 +18,21 @@ impl Scenario {
         self.plan.faults.is_empty() && self.plan.joins.is_empty() && self.plan.leaves.is_empty()
     }
 
-    /// The nodes to crash in the crash round. Empty unless the scenario is [stable](Self::is_stable).
-    pub fn crash_round_victims(&self) -> Vec<NodeId> {
-        if !self.has_crash_round() {
-            return Vec::new();
-        }
+    /// The default of `phases.crash_round`. Faults, churn and traces have their own questions to answer.
+    pub fn has_crash_round_by_default(&self) -> bool {
+        let workload = &self.workload;
+        let has_churn = workload.joins_per_second + workload.leaves_per_second > 0.0;
+        self.faults.is_empty() && !has_churn && workload.trace.is_none()
+    }
 
-        let nodes = self.cluster.nodes;
-        let mut victims: Vec<_> = (0..nodes as u32).map(NodeId).collect();
+    /// Chooses which of the `live_nodes` crash in the crash round.
+    pub fn crash_round_victims(&self, live_nodes: &[NodeId]) -> Vec<NodeId> {
+        let mut victims = live_nodes.to_vec();
         victims.shuffle(&mut seeded_rng(derive_seed(self.run.seed, RandomStream::Faults, None)));
 
         // Seed nodes crash only if there are too few others.
         victims.sort_by_key(|node| self.plan.seeds.contains(node));
-        victims.truncate((nodes / NODES_PER_CRASH).clamp(1, CRASHES_MAX));
+        victims.truncate((live_nodes.len() / NODES_PER_CRASH).clamp(1, CRASHES_MAX));
         victims
     }
 
@@ -38,17 +40,13 @@ impl Scenario {
     /// crash round end once the cluster converges, usually well before their timeouts.
     pub fn expected_duration(&self) -> Duration {
         const TYPICAL_WAIT: Duration = Duration::from_secs(10);
-        let waits = if self.has_crash_round() { 3 } else { 1 };
+        let waits = if self.phases.crash_round { 3 } else { 1 };
         self.phases.warm_up + self.phases.measure + self.phases.cool_down.min(TYPICAL_WAIT) * waits
     }
 
     /// An upper bound for the crash round, which waits first for traffic to die down and then for detection.
     pub fn crash_round_duration_max(&self) -> Duration {
-        if self.has_crash_round() { 2 * self.phases.cool_down } else { Duration::ZERO }
-    }
-
-    const fn has_crash_round(&self) -> bool {
-        self.phases.crash_rounds > 0 && self.is_stable()
+        if self.phases.crash_round { 2 * self.phases.cool_down } else { Duration::ZERO }
     }
 }
 
@@ -56,6 +54,7 @@ impl Scenario {
 mod tests {
     use std::collections::BTreeSet;
 
+    use super::*;
     use crate::testing;
 
     #[test]
@@ -63,9 +62,10 @@ mod tests {
         for (nodes, crashes) in [(2, 1), (19, 1), (100, 10), (9_000, 30)] {
             let mut builder = testing::builder();
             builder
-                .overlay(&format!("cluster.nodes = {nodes}\nphases.crash_rounds = 1"))
+                .overlay(&format!("cluster.nodes = {nodes}\nphases.crash_round = true"))
                 .expect("valid keys");
-            let victims = builder.finish().expect("a valid scenario").crash_round_victims();
+            let live_nodes: Vec<_> = (0..nodes).map(NodeId).collect();
+            let victims = builder.finish().expect("a valid scenario").crash_round_victims(&live_nodes);
             assert_eq!(BTreeSet::from_iter(victims).len(), crashes);
         }
     }

@@ -1,0 +1,55 @@
+//! The crash round after faults and churn.
+
+use serde_json::Value;
+
+use crate::support::{codes, command, count, normalized_stdout, number, result};
+
+const PAUSE: &str = "--set fault=[{at='1s',kind='pause',nodes=1,for='12s'}]";
+const ENABLED: &str = "--set phases.crash_round=true";
+
+fn run(options: &str) -> (String, Value) {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let line = format!("run --on sim --nodes 20 --duration 15s --rate 2 --out out {options}");
+    let text = normalized_stdout(&mut command(dir.path(), &line), 0);
+    (text, result(&dir.path().join("out")))
+}
+
+#[test]
+fn a_fault_replaces_the_round_unless_it_is_enabled() {
+    let (text, without) = run(PAUSE);
+    assert!(
+        text.contains("phases.crash_round") && without["metrics"].get("detection-p50").is_none(),
+        "{text}"
+    );
+
+    let (text, with) = run(&format!("{PAUSE} {ENABLED}"));
+    assert!(!text.contains("phases.crash_round"), "{text}");
+    assert_eq!(with["samples"]["detection"]["observed"], 2);
+    assert_eq!(count(&with["metrics"]["false-positives"]), 1);
+    for name in ["bandwidth-mean", "convergence-p99", "recovery"] {
+        assert_eq!(number(&with["metrics"][name]), number(&without["metrics"][name]), "{name}");
+    }
+}
+
+#[test]
+fn the_round_covers_the_nodes_that_are_up_and_keeps_earlier_crashes() {
+    for (fault, crashes, detections) in [
+        ("kind='join_storm',nodes=10", 3, 3 * 27),
+        ("kind='leave',nodes=10", 1, 9),
+        ("kind='restart',nodes=5,for='2s'", 2, 2 * 18),
+        ("kind='crash',nodes=2", 3, 2 * 18 + 17),
+    ] {
+        let (_, run) = run(&format!("--set fault=[{{at='1s',{fault}}}] {ENABLED}"));
+        assert_eq!(run["samples"]["detection"]["observed"], crashes, "{fault}");
+        assert_eq!(run["samples"]["detection-per-observer"]["observed"], detections, "{fault}");
+        let counts = ["failures", "undetected", "false-positives"].map(|name| count(&run["metrics"][name]));
+        assert_eq!(counts, [crashes, 0, 0], "{fault}");
+    }
+}
+
+#[test]
+fn a_cluster_that_has_not_recovered_gets_a_warning_instead() {
+    let (_, run) = run(&format!("--set fault=[{{at='1s',kind='partition',nodes=5}}] {ENABLED}"));
+    assert!(codes(&run).contains(&"no-crash-round"), "{run}");
+    assert_eq!(count(&run["metrics"]["failures"]), 0);
+}
