@@ -13,8 +13,8 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 # Name, minutes, description. The name is that of a function, and of a directory in bench-results/.
 RESULTS="
-compare 1 the default comparison and its terminal recording (needs the Python package pyte)
-partition 1 examples/partition.toml and the screenshot of its report (needs chromium)
+compare 1 the default comparison, its screenshot and its recording (needs chromium, fonts-inter and pyte)
+partition 1 examples/partition.toml and the screenshot of its report (needs chromium and fonts-inter)
 compare-10000 3 the default comparison with 10,000 nodes
 sizes 23 the sync strategies from 10 to 10,000 nodes, at a fixed rate per cluster and per node
 rates 2 the sync strategies by write rate and state size
@@ -82,14 +82,20 @@ compare() {
     local recorder=$PWD/scripts/record-demo.py
     (cd "$scratch" && "$recorder" "$RUMORMILL" compare ${quick:+--nodes 10} >recording.svg)
     mv "$scratch/recording.svg" "$images/demo.svg"
-    save_from "$scratch"/runs/*-compare summary.json scenario.toml
+    save_from "$scratch"/runs/*-compare summary.json scenario.toml 'histograms/*.hlog'
+    screenshot "$scratch"/runs/*-compare compare.png 815
 }
 
 partition() {
     run run examples/partition.toml
     save summary.json scenario.toml
-    chromium --headless --no-sandbox --hide-scrollbars --window-size=1280,895 --log-level=3 \
-        --screenshot="$images/report.png" "$scratch/run/report.html"
+    screenshot "$scratch/run" report.png 1200
+}
+
+# usage: screenshot RESULT IMAGE HEIGHT
+screenshot() {
+    chromium --headless --no-sandbox --hide-scrollbars --window-size="1168,$3" --force-device-scale-factor=1.5 \
+        --log-level=3 --screenshot="$images/$2" "$1/report.html"
 }
 
 compare_10000() {
@@ -158,7 +164,7 @@ node_cost() {
 }
 
 intervals() {
-    run compare --on sim --sync full,delta,delta-push --set node.sync_interval=500ms,1s,2s ${quick:+--nodes 10} \
+    run compare --on sim --sync full,delta,delta-push --interval 500ms,1s,2s ${quick:+--nodes 10} \
         --set phases.crash_round=false
     save summary.json scenario.toml
 }

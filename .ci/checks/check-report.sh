@@ -30,8 +30,12 @@ main() {
     run run "$home/many.toml" --on sim --fidelity message --out "$home/many"
     run compare --on sim --nodes 20 --seconds 12 --repetitions 3 --threshold 'convergence <= 10s' --out "$home/seeds"
     run compare --on sim --nodes 5,10,20 --rate 1,10 --seconds 12 --repetitions 1 --out "$home/sweep"
+    run run --on sim --nodes 20 --fanout 1,2,4 --interval 250ms,1s --threshold 'convergence-p99 < 2s' --out "$home/settings"
+    run run --on sim --out "$home/plain"
     run load --on sim --nodes 3,5 --seconds 10 --set network.rate=300kbit --out "$home/load"
     "$rumormill" diff "$home/seeds" --across variant=full,delta --out "$home/diff" >/dev/null
+    cp -r bench-results/compare "$home/saved"
+    "$rumormill" report "$home/saved" >/dev/null
     # A result without histograms and time series.
     mkdir "$home/bare"
     cp "$home/compare/summary.json" "$home/bare"
@@ -50,14 +54,19 @@ PYTHON
     # The example script from the guide.
     # shellcheck disable=SC2016 # The backticks are Markdown.
     sed -n '/^```python$/,/^```$/{/^```/!p}' docs/reference/results.md | "$python" - "$home/compare/histograms/delta.hlog"
-    "$python" .ci/checks/report-in-chromium.py ${SCREENSHOTS:+--screenshots "$SCREENSHOTS"} \
-        --charts bandwidth,convergence,detection,message-types,percentiles,timeline \
-        "$home/compare" "$home/faults" "$home/seeds" "$home/diff"
-    "$python" .ci/checks/report-in-chromium.py ${SCREENSHOTS:+--screenshots "$SCREENSHOTS"} --charts lines "$home/many" "$home/sweep" "$home/load"
-    "$python" .ci/checks/report-in-chromium.py ${SCREENSHOTS:+--screenshots "$SCREENSHOTS"} "$home/bare"
+
+    local pages=("$python" .ci/checks/report-in-chromium.py ${SCREENSHOTS:+--screenshots "$SCREENSHOTS"})
+    local histograms=bandwidth,convergence,detection
+    "${pages[@]}" --one-screen --charts "$histograms,spread,percentiles,timeline" "$home"/{plain,compare}
+    "${pages[@]}" --one-screen --charts "$histograms,spread" "$home/saved"
+    "${pages[@]}" --charts "$histograms,timeline" "$home"/{faults,seeds,diff}
+    "${pages[@]}" --charts lines "$home"/{many,sweep}
+    "${pages[@]}" --charts trade-off "$home/settings"
+    "${pages[@]}" --charts lines,load-throughput,load-latency "$home/load"
+    "${pages[@]}" "$home/bare"
 
     local charts=()
-    for run in compare faults many sweep; do
+    for run in compare faults many sweep settings load; do
         "$rumormill" report "$home/$run" --plot "$home/$run.svg" >/dev/null
         charts+=("$home/$run.svg")
     done

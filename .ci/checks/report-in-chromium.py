@@ -1,13 +1,14 @@
 #!/usr/bin/env python3
 """Checks the layout of HTML reports in headless Chromium, at two widths and in light and dark mode.
 
-usage: report-in-chromium.py [--screenshots DIR] [--charts KIND,...] DIR...
+usage: report-in-chromium.py [--screenshots DIR] [--charts KIND,...] [--one-screen] DIR...
 
 The script checks that
 
 - the console shows no error or warning, and the page requests nothing from the network;
-- the status, and the leading chart or else the key figures, are on the first screen;
-- every chart is drawn, and the kinds of --charts exist;
+- the status, the answer and the leading card start on the first screen;
+- with --one-screen, a wide window shows all leading cards without scrolling, and the folded page is short;
+- no card is empty, every chart is drawn, and the kinds of --charts exist;
 - nothing is wider than the page, and no text overlaps another one or is cut off;
 - the status and the embedded summary agree with the JSON file. The laws compare the numbers in the
   table.
@@ -24,19 +25,25 @@ from chromium import Browser
 from results import read_json
 
 VIEWS = [(width, scheme) for width in (1280, 390) for scheme in ("light", "dark")]
+FOLDED_HEIGHT_MAX = 1300
 
 # This script runs in the page. It returns layout errors, the kinds of charts, the status and the embedded
 # summary.
 INSPECTION = r"""
 (() => {
   const problems = [];
-  for (const part of ['#status', '#lead-chart figure, #figures :is(table, .card)']) {
+  for (const part of ['#status', 'h1', 'main .card']) {
     if (!(document.querySelector(part)?.getBoundingClientRect().top < innerHeight / 2)) {
       problems.push(`${part} does not start in the upper half of the first screen`);
     }
   }
   if (!/simulated|modeled|real/.test(document.getElementById('conditions').textContent)) {
     problems.push('the report names no backend');
+  }
+  const height = document.documentElement.scrollHeight;
+  const leadEnd = document.getElementById('lead').getBoundingClientRect().bottom / innerHeight;
+  if ([...document.querySelectorAll('.card')].some(card => !card.textContent.trim())) {
+    problems.push('a card is empty');
   }
   document.querySelectorAll('details').forEach(part => { part.open = true; });
   const shown = element => element.checkVisibility();
@@ -93,7 +100,7 @@ INSPECTION = r"""
     }
   });
   const text = id => document.getElementById(id)?.textContent;
-  return {problems, charts, summary: text('summary'), status: text('status')};
+  return {problems, charts, height, leadEnd, summary: text('summary'), status: text('status')};
 })()
 """
 
@@ -110,9 +117,9 @@ def data_errors(page: dict, directory: pathlib.Path) -> list[str]:
     )
 
 
-def check(
-    browser: Browser, directory: pathlib.Path, kinds: list[str], screenshots: pathlib.Path | None
-) -> list[str]:
+def check(browser: Browser, directory: pathlib.Path, given: argparse.Namespace) -> list[str]:
+    kinds = [kind for kind in given.charts.split(",") if kind]
+    screenshots = given.screenshots
     url = (directory / "report.html").resolve().as_uri()
     problems = []
     for width, scheme in VIEWS:
@@ -122,6 +129,8 @@ def check(
         page = browser.evaluate(INSPECTION)
         found = page["problems"] + browser.errors(url) + data_errors(page, directory)
         found += [f"there is no chart {kind}" for kind in kinds if kind not in page["charts"]]
+        if given.one_screen and width > 1000 and (page["leadEnd"] > 1 or page["height"] > FOLDED_HEIGHT_MAX):
+            found.append(f"{page['height']} px tall, and the histograms need {page['leadEnd']:.1f} screens")
         problems += [f"{directory.name} at {width} px, {scheme}: {problem}" for problem in found]
         print(
             f"{directory.name} at {width} px, {scheme}: {len(page['charts'])} charts, {len(found)} problems"
@@ -139,17 +148,17 @@ def main() -> None:
     arguments.add_argument(
         "--charts", default="", help="kinds of charts that must exist, separated by commas"
     )
+    arguments.add_argument("--one-screen", action="store_true", help="limit the height of the pages")
     arguments.add_argument("directories", nargs="+", type=pathlib.Path)
     given = arguments.parse_args()
 
     if given.screenshots:
         given.screenshots.mkdir(parents=True, exist_ok=True)
-    kinds = [kind for kind in given.charts.split(",") if kind]
 
     browser = Browser()
     try:
         problems = [
-            p for directory in given.directories for p in check(browser, directory, kinds, given.screenshots)
+            p for directory in given.directories for p in check(browser, directory, given)
         ]
     finally:
         browser.close()

@@ -34,12 +34,7 @@ TIMELINE = "[data-chart=timeline] .wide svg"
 # The time, phase and values of each sample on the timeline.
 SAMPLES = f"JSON.parse(document.querySelector('{TIMELINE} metadata').textContent).tracks[0].rows"
 
-# The column of summary.csv behind each card.
-CARDS = {
-    "bandwidth sent per node": "bandwidth-mean",
-    "convergence p50": "convergence-p50",
-    "detection p50": "detection-p50",
-}
+CARDS = ["bandwidth-mean", "convergence-p50", "detection-p50"]
 UNITS = {"": 1, "B/s": 1, "kB/s": 1e3, "s": 1, "ms": 1e-3, "µs": 1e-6}
 
 
@@ -126,11 +121,11 @@ def check_final_report(browser: Browser, url: str, out: pathlib.Path) -> None:
     with open(out / "summary.csv", encoding="utf-8") as file:
         (row,) = csv.DictReader(file)
 
-    cards = browser.evaluate("[...document.querySelectorAll('.card')].map(card => card.textContent).join()")
-    for label, column in CARDS.items():
-        number, unit = re.search(rf"{label} (?:> )?([\d.]+) (k?B/s|[mµ]?s|)", cards).groups()
+    for column in CARDS:
+        text = browser.evaluate(f"document.querySelector('[data-metric={column}] .big').textContent")
+        number, unit = re.search(r"([\d.]+) (k?B/s|[mµ]?s|)", text).groups()
         shown = float(number) * UNITS[unit]
-        expect(abs(shown - float(row[column])) <= 0.01 * shown, f"{label} is {shown}, not {row[column]}")
+        expect(abs(shown - float(row[column])) <= 0.01 * shown, f"{column} is {shown}, not {row[column]}")
 
     expect(browser.evaluate("typeof hacked") == "undefined", "the scenario's name ran a script")
     expect(not browser.errors(url), "\n".join(browser.errors(url)))
@@ -160,12 +155,12 @@ def check_legend(browser: Browser, url: str, screenshots: pathlib.Path | None) -
         return f"document.querySelector('{TIMELINE} path.{color}').checkVisibility()"
 
     browser.open(url, 1280, "dark")
-    wait_for(browser, f"{is_drawn('s0')} && {is_drawn('s1')}")
+    wait_for(browser, f"{is_drawn('s2')} && {is_drawn('s0')}")
     if screenshots:
         browser.screenshot(screenshots / "watch-parallel.png", 1280)
 
     browser.evaluate("window.clicked = document.querySelector('.legend button'); clicked.click()")
-    wait_for(browser, f"!clicked.isConnected && !{is_drawn('s0')} && {is_drawn('s1')}")
+    wait_for(browser, f"!clicked.isConnected && !{is_drawn('s2')} && {is_drawn('s0')}")
     print("the legend hides one of two parallel variants, also after an update")
 
 

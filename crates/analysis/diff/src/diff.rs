@@ -4,7 +4,7 @@ use derive_more::Display;
 use rumormill_results::{Metric, Value};
 use serde::Serialize;
 
-use crate::Sides;
+use crate::{Sides, statistics::TTest};
 
 /// The differences between two results.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -61,6 +61,11 @@ pub struct ComparedMetric {
     pub change: Option<f64>,
     /// The two-sided p-value after the Benjamini-Hochberg correction, if the metric was tested.
     pub p_value: Option<f64>,
+    /// The 95% confidence interval of `change`. It is corrected like the p-value, so it excludes 0 exactly if that
+    /// is significant. Counts have none.
+    pub interval: Option<[f64; 2]>,
+    #[serde(skip)]
+    pub(crate) test: Option<TTest>,
     /// Whether the metric can fail the comparison, by default or through a threshold.
     pub is_judged: bool,
     /// The result of the test.
@@ -118,6 +123,8 @@ impl ComparedMetric {
             new_is_marked: new.is_invalid,
             change: Some((new.number - old.number) / old.number.abs()).filter(|change| change.is_finite()),
             p_value: None,
+            interval: None,
+            test: None,
             is_judged: false,
             finding: Finding::NotEvaluated,
         }

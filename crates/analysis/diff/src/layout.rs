@@ -1,4 +1,4 @@
-//! Terminal and Markdown layout for a comparison.
+//! Lays out a comparison as one table of changes.
 
 use std::{cmp::Reverse, collections::BTreeSet};
 
@@ -6,21 +6,27 @@ use rumormill_protocol::{text::list, units};
 use rumormill_report::{
     Detail, Layout, Table,
     export::markdown,
-    layout::{Block, Fact, Tone, title, with_warning_markers},
+    layout::{Block, Cell, Fact, Interval, Tone, with_warning_markers},
 };
-use rumormill_results::{Row, Summary, metric};
+use rumormill_results::{
+    Report, Row, Summary,
+    metric::{self, AcrossSeeds},
+};
 
 use crate::{
-    ComparedMetric, ComparedPoint, Comparison, Conclusion, Diff, Failures, Finding, report::find_row,
-    samples::RUNS_MIN, sides::row_name,
+    ComparedMetric, Comparison, Conclusion, Diff, Failures, Finding, report::find_row, samples::RUNS_MIN,
+    sides::row_name,
 };
 
+/// The plot of the intervals reaches at least this far, and at most that far, on either side of no change.
+const PLOTTED_CHANGE: [f64; 2] = [0.25, 1.0];
+
 impl Comparison {
-    /// Lays out the judged metrics, and with [`Detail::AllMetrics`] the others too. `summary` must come from
+    /// Lays out the judged metrics, and with [`Detail::AllMetrics`] the others too. `report` must come from
     /// [`report`](Self::report).
-    pub fn layout(&self, summary: &Summary, detail: Detail) -> Layout {
-        let mut layout = self.layout_of(summary, |row| row.is_judged);
-        let others = self.table(summary, |row| !row.is_judged);
+    pub fn layout(&self, report: &Report, detail: Detail) -> Layout {
+        let mut layout = self.layout_of(report, |row| row.is_judged);
+        let others = self.table(&report.summary, |row| !row.is_judged);
         if detail == Detail::AllMetrics && !others.is_empty() {
             layout.blocks.push(Block::Table(others));
         }
@@ -28,46 +34,43 @@ impl Comparison {
     }
 
     /// Renders a pull request comment with the changed metrics, plus the full table in a collapsed section.
-    pub fn markdown(&self, summary: &Summary, detail: Detail) -> String {
-        let changed = self.layout_of(summary, |row| {
-            matches!(
-                row.finding,
-                Finding::Worse | Finding::Better | Finding::NotSignificant | Finding::TooFewRuns
-            )
+    pub fn markdown(&self, report: &Report, detail: Detail) -> String {
+        let changed = self.layout_of(report, |row| {
+            !matches!(row.finding, Finding::Same | Finding::Small | Finding::NotEvaluated)
         });
-        let all = markdown::table(&self.table(summary, |row| row.is_judged || detail == Detail::AllMetrics));
+        let all = markdown::table(
+            &self.table(&report.summary, |row| row.is_judged || detail == Detail::AllMetrics),
+        );
         format!(
             "{}\n<details><summary>Full table</summary>\n\n{all}\n</details>\n",
             markdown::render(&changed)
         )
     }
 
-    fn layout_of(&self, summary: &Summary, is_shown: fn(&ComparedMetric) -> bool) -> Layout {
-        let variants: Vec<_> = self.sides.new.iter().flat_map(ComparedPoint::variant_names).collect();
-        let conditions = summary.rows.iter().filter_map(|row| row.conditions.as_ref());
-        let clusters: Vec<_> = conditions.collect();
-        let mut layout = Layout {
-            title: title("Changes in", &variants, &clusters, &[], &summary.scenario),
-            leads_with_findings: true,
-            ..Layout::without_blocks(summary)
-        };
+    fn layout_of(&self, report: &Report, is_shown: fn(&ComparedMetric) -> bool) -> Layout {
+        let (title, remark) = self.outcome();
+        let mut layout = Layout { title, remark, blocks: Vec::new(), ..Layout::new(report, Detail::Summary) };
+        // The table has each side's errors, whereas these lines would add them up.
+        layout.checks.retain(|check| check.tone != Tone::Bad);
 
+        if let [only] = &Vec::from_iter(self.settings.facts())[..] {
+            layout.setting += &format!(" One thing differs: {}.", only.text);
+        }
         layout.conditions.extend(self.settings.facts());
         layout.conditions.push(Fact::new("rule", rule(&self.diff)));
 
-        let table = self.table(summary, is_shown);
+        let table = self.table(&report.summary, is_shown);
         if !table.is_empty() {
             layout.blocks.push(Block::Table(table));
         }
-        layout.blocks.push(Block::Facts(self.outcome()));
         layout
     }
 
-    /// Describes the conclusion, with a hint if it is uncertain.
-    fn outcome(&self) -> Vec<Fact> {
+    /// The conclusion, and what to do if it is uncertain.
+    fn outcome(&self) -> (String, String) {
         let [old, new] = self.diff.repetitions;
         let repetitions = if old.min(new) < RUNS_MIN { RUNS_MIN } else { 2 * old.min(new) };
-        let repeat = format!("measure both sides with `rumormill run --repetitions {repetitions}`");
+        let repeat = format!("Measure both sides with `rumormill run --repetitions {repetitions}`");
 
         let is_worse = |finding| {
             self.diff.rows.iter().any(|row| row.finding == finding && row.direction() == Finding::Worse)
@@ -76,41 +79,51 @@ impl Comparison {
             self.settings.experiment_settings.iter().any(|line| line.starts_with("phases.measure "));
 
         let worse: BTreeSet<_> = self.diff.regressions().map(|row| row.metric.name()).collect();
-        let result = self.conclusion.fact(&self.failures, &Vec::from_iter(worse));
+        let result = self.conclusion.describe(&self.failures, &Vec::from_iter(worse));
 
         let (result, hint) = match self.conclusion {
-            Conclusion::NoRegression if self.diff.regressions().next().is_some() => return vec![result],
+            Conclusion::Regression => return (self.only_regression().unwrap_or(result), String::new()),
+            Conclusion::NoRegression if self.diff.regressions().next().is_some() => {
+                return (result, String::new());
+            }
             Conclusion::NoRegression if is_worse(Finding::TooFewRuns) => {
-                (Fact::new("result", "thresholds passed; too few runs to evaluate anything else"), repeat)
+                ("The thresholds passed, with too few runs to evaluate anything else".to_owned(), repeat)
             }
             Conclusion::NoRegression if is_worse(Finding::NotSignificant) => {
-                (Fact::new("result", "no significant regression, but noise could be hiding one"), repeat)
+                ("No significant regression, but noise could be hiding one".to_owned(), repeat)
             }
             Conclusion::NoRegression if self.diff.rows.iter().any(ComparedMetric::is_marked) => (
-                Fact::new("result", "no regression, but values marked with ! were not evaluated"),
-                "to compare latencies, measure both sides with `rumormill run --on sim`".to_owned(),
+                "No regression, but values marked with ! were not evaluated".to_owned(),
+                "To compare latencies, measure both sides with `rumormill run --on sim`".to_owned(),
             ),
             Conclusion::TooFewRuns => {
                 (result, format!("{repeat}, or set a threshold such as --threshold 'bandwidth <= +10%'"))
             }
             Conclusion::NotComparable if has_other_window => {
-                (result, "measure both sides with the same `rumormill run --duration`".to_owned())
+                (result, "Measure both sides with the same `rumormill run --duration`".to_owned())
             }
-            _ => return vec![result],
+            _ => return (result, String::new()),
         };
-        vec![result, Fact::new("hint", hint)]
+        (result, hint + ".")
+    }
+
+    /// The size of the regression, if nothing else failed.
+    fn only_regression(&self) -> Option<String> {
+        let row = self.diff.regressions().find(|row| self.tone(row) == Some(Tone::Bad))?;
+        let failed = self.thresholds.iter().flat_map(|result| &result.checks).filter(|check| !check.passed);
+        let change = units::percent(row.change?.abs());
+        let is_exact = !row.old_is_bound && !row.new_is_bound;
+        (failed.count() == 1 && is_exact).then(|| format!("{} regressed by {change}", row.metric))
     }
 
     /// Builds a table with one section per variant and point, omitting metrics that are 0 on both sides. The
     /// worst findings come first.
     fn table(&self, summary: &Summary, is_shown: impl Fn(&ComparedMetric) -> bool) -> Table {
         let mut rows: Vec<_> = self.diff.rows.iter().filter(|row| is_nonzero(row) && is_shown(row)).collect();
-        let has_findings = rows.iter().any(|row| row.is_judged);
-        let mut table = if has_findings {
-            Table::new("", ["finding", "change", "old", "new"])
-        } else {
-            Table::new("not judged", ["change", "old", "new"])
-        };
+        let title = if rows.iter().any(|row| row.is_judged) { "" } else { "not judged" };
+        let mut table = Table::new(title, ["old", "new", "change", ""]);
+        let ends = rows.iter().flat_map(|row| row.interval).flatten();
+        let reach = ends.map(f64::abs).fold(PLOTTED_CHANGE[0], f64::max).min(PLOTTED_CHANGE[1]);
 
         let mut sections: Vec<_> =
             rows.chunk_by_mut(|a, b| (&a.point, &a.variant) == (&b.point, &b.variant)).collect();
@@ -126,28 +139,57 @@ impl Comparison {
             table.heading(&with_warning_markers(&row_name(point, variant), &names, &summary.warnings));
 
             for row in section {
-                if has_findings {
-                    self.add_finding(&mut table, row);
-                } else {
-                    table.row(&row.metric.name(), figures(row));
-                }
+                let means = row.means().map(|mean| Cell::from(mean.show(row.metric.unit)));
+                let cells = [means.old, means.new, self.change(row, reach), self.verdict(row).into()];
+                table.row(&self.label(row), self.tone(row), cells);
             }
         }
         table
     }
 
-    fn add_finding(&self, table: &mut Table, row: &ComparedMetric) {
-        let finding = match row.finding {
+    /// The table has means across runs, which need another name if a summary combines the runs differently.
+    fn label(&self, row: &ComparedMetric) -> String {
+        let is_mean = row.metric.tail_quantile().is_none()
+            && !matches!(row.metric.across_seeds, AcrossSeeds::Sum | AcrossSeeds::Max);
+        row.metric.name() + if is_mean || self.diff.repetitions == [1, 1] { "" } else { "/run" }
+    }
+
+    /// The change with its interval, in a plot that extends to `reach` on either side.
+    fn change(&self, row: &ComparedMetric, reach: f64) -> Cell {
+        let position = |change: f64| (0.5 + 0.48 * change / reach).clamp(0.0, 1.0);
+        let is_cost = metric::NODE_COSTS.contains(&row.metric);
+        let tolerance = if is_cost { self.diff.cost_tolerance() } else { self.diff.min_effect };
+        let estimate = row.change.unwrap_or(f64::INFINITY);
+        let ends = row.interval.unwrap_or([estimate; 2]).map(position);
+
+        Cell {
+            spread: row
+                .interval
+                .map(|ends| format!("[{}]", ends.map(show_end).join(", ")))
+                .unwrap_or_default(),
+            tooltip: row.p_value.map(|p_value| format!("p = {}", units::precise(p_value))),
+            tone: self.tone(row),
+            interval: Some(Interval {
+                estimate: position(estimate),
+                ends,
+                tolerated: [-tolerance, tolerance].map(position),
+            }),
+            ..row.change.map_or_else(|| "from 0".to_owned(), units::change).into()
+        }
+    }
+
+    fn verdict(&self, row: &ComparedMetric) -> String {
+        match row.finding {
             // Between different experiments, a change is neither better nor worse.
             Finding::Worse | Finding::Better if self.conclusion == Conclusion::NotComparable => {
                 if row.new > row.old { "higher" } else { "lower" }.to_owned()
             }
+            Finding::Worse | Finding::Better if row.p_value > Some(self.diff.significance) => {
+                format!("{} in every run", row.finding)
+            }
             Finding::NotEvaluated => String::new(),
             finding => finding.to_string(),
-        };
-
-        let cells = [finding].into_iter().chain(figures(row)).collect();
-        table.finding(&row.metric.name(), self.tone(row), cells);
+        }
     }
 
     /// Only a row that fails the comparison is bad. One that a threshold tolerates gets a warning.
@@ -179,17 +221,17 @@ impl Comparison {
 
 impl Conclusion {
     /// The result in one line. `worse` names the metrics that the table marks as worse.
-    pub(crate) fn fact(self, failures: &Failures, worse: &[String]) -> Fact {
+    pub(crate) fn describe(self, failures: &Failures, worse: &[String]) -> String {
         let text = match self {
-            Self::NoRegression if worse.is_empty() => "no regression",
+            Self::NoRegression if worse.is_empty() => "No regression",
             Self::NoRegression => &format!("{} got worse, but all thresholds passed", list(worse)),
             Self::Regression => &failures.to_string(),
-            Self::NotEvaluated => "not evaluated: --across needs --threshold or --only to pass or fail",
-            Self::TooFewRuns => "undecided: too few runs to tell a change from noise",
-            Self::Marked => "undecided: values marked with ! depend on the machine",
-            Self::NotComparable => "not comparable: the cluster, network, workload or sweep differs",
+            Self::NotEvaluated => "Not evaluated: --across needs --threshold or --only to pass or fail",
+            Self::TooFewRuns => "Undecided: too few runs to tell a change from noise",
+            Self::Marked => "Undecided: values marked with ! depend on the machine",
+            Self::NotComparable => "Not comparable: the cluster, network, workload or sweep differs",
         };
-        Fact::new("result", text)
+        text.to_owned()
     }
 }
 
@@ -197,9 +239,9 @@ fn is_nonzero(row: &ComparedMetric) -> bool {
     row.old != 0.0 || row.new != 0.0
 }
 
-fn figures(row: &ComparedMetric) -> Vec<String> {
-    let means = row.means().map(|mean| mean.show_with_stddev(row.metric.unit));
-    vec![row.change.map_or_else(|| "from 0".to_owned(), units::change), means.old, means.new]
+/// Formats the end of an interval, which has no useful upper limit if some runs measured zero.
+fn show_end(change: f64) -> String {
+    if change < 100.0 { format!("{:+.0}%", 100.0 * change) } else { "∞".to_owned() }
 }
 
 impl Finding {
@@ -227,5 +269,5 @@ fn rule(diff: &Diff) -> String {
         let percent = (diff.shift_tolerance() * 100.0) as f32;
         rule += &format!(", or more than {percent}% with every new run worse than every old one");
     }
-    rule
+    rule + "; brackets are 95% intervals"
 }

@@ -3,7 +3,7 @@
 use rumormill_protocol::{Unit, units};
 use rumormill_report::{
     Layout, Table,
-    layout::{Block, Fact, describe_clusters, title, with_warning_markers},
+    layout::{Block, Fact, describe_clusters, with_warning_markers},
 };
 use rumormill_results::{
     Check, LimitCause, LoadResult, Metric, Run, Summary, Threshold, ThresholdResult, Value, Warning,
@@ -120,7 +120,7 @@ impl LoadComparison {
         let is_worse = diff.variants.iter().any(|change| change.finding == Finding::Worse);
         let worse = Vec::from_iter(is_worse.then(|| metric::SUSTAINED.name()));
         layout.status = conclusion.status(!thresholds.is_empty());
-        layout.blocks.push(Block::Facts(vec![conclusion.fact(&failures, &worse)]));
+        layout.title = conclusion.describe(&failures, &worse);
         Ok(Self { conclusion, diff, settings, failures, layout })
     }
 }
@@ -316,18 +316,10 @@ fn layout(
             new.show_sustained(),
             format!("{} → {}", write_rate(old.highest_passing), write_rate(new.highest_passing)),
         ];
-        table.finding(&with_warning_markers(name, &sides, &warnings), change.finding.tone(), cells);
+        table.row(&with_warning_markers(name, &sides, &warnings), change.finding.tone(), cells);
     }
 
-    let names: Vec<_> = pairs.iter().map(|(_, pair)| pair.new.variant.as_str()).collect();
-    Layout {
-        title: title("Change in the sustained rate of", &names, &clusters, &[], &tests.new.scenario),
-        conditions,
-        blocks: vec![Block::Table(table)],
-        leads_with_findings: true,
-        warnings,
-        ..Layout::default()
-    }
+    Layout { conditions, blocks: vec![Block::Table(table)], warnings, ..Layout::default() }
 }
 
 /// The warnings of both tests, merged by code and severity.

@@ -5,6 +5,7 @@
 //! it is zero in every old run and positive in every new one. The metric table gives some
 //! metrics a stricter [`RegressionRule`].
 
+use rumormill_protocol::Unit;
 use rumormill_results::{
     Better, Metric, MetricGroup, Run, Threshold, Value,
     format::distinct,
@@ -51,10 +52,17 @@ pub(crate) fn evaluate(sides: &Sides<Vec<ComparedPoint>>, criteria: &Criteria) -
         row.is_judged |= criteria.thresholds.iter().any(|threshold| threshold.metric() == row.metric);
     }
 
-    let tested: Vec<_> = diff.rows.iter_mut().filter(|row| row.p_value.is_some()).collect();
-    let p_values: Vec<f64> = tested.iter().filter_map(|row| row.p_value).collect();
-    for (row, corrected) in tested.into_iter().zip(benjamini_hochberg(&p_values)) {
+    let tested: Vec<_> = diff.rows.iter_mut().filter_map(|row| Some((row.test?, row))).collect();
+    let p_values = benjamini_hochberg(&Vec::from_iter(tested.iter().map(|(test, _)| test.p_value())));
+    // At this level, intervals agree with the corrected p-values (Benjamini and Yekutieli 2005, JASA 100).
+    let discoveries = p_values.iter().filter(|&&p_value| p_value <= SIGNIFICANCE).count().max(1);
+    let level = SIGNIFICANCE * discoveries as f64 / p_values.len() as f64;
+
+    for ((test, row), corrected) in tested.into_iter().zip(p_values) {
         row.p_value = Some(corrected);
+        if row.metric.unit != Unit::Count && row.change.is_some() {
+            row.interval = Some(test.interval(level).map(f64::exp_m1));
+        }
         if row.finding == Finding::NotSignificant && corrected <= SIGNIFICANCE {
             row.finding = row.direction();
         }
@@ -137,15 +145,15 @@ impl Diff {
             rule == Some(RegressionRule::Shift) && samples.are_disjoint && change > self.shift_tolerance();
 
         row.is_judged = evaluated.contains(&row.metric);
-        row.finding = match samples.p_value {
+        row.finding = match samples.test {
             _ if !row.is_judged || row.is_marked() => Finding::NotEvaluated,
             _ if row.old == row.new => Finding::Same,
             _ if is_tolerated_cost => Finding::Small,
             None => Finding::TooFewRuns,
             Some(_) if samples.is_order_unknown => Finding::NotEvaluated,
             Some(_) if samples.fails_on_one_side_only => row.direction(),
-            Some(p_value) => {
-                row.p_value = Some(p_value);
+            Some(test) => {
+                row.test = Some(test);
                 if has_shifted {
                     row.direction()
                 } else if change <= self.min_effect {

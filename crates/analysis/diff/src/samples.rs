@@ -5,7 +5,7 @@ use rumormill_results::{Metric, Run, Value};
 
 use crate::{
     Sides,
-    statistics::{SampleMean, paired_t_test, welch_t_test},
+    statistics::{SampleMean, TTest},
 };
 
 /// The minimum number of runs per side for a t-test.
@@ -15,8 +15,8 @@ pub(crate) const RUNS_MIN: usize = 3;
 pub(crate) struct MetricTest {
     /// The mean and the standard deviation across runs.
     pub(crate) means: Sides<Value>,
-    /// `None` with too few runs.
-    pub(crate) p_value: Option<f64>,
+    /// The test of the logarithms, or `None` with too few runs.
+    pub(crate) test: Option<TTest>,
     /// Whether the metric counts failures, which happen in every run of one side and in none of the other.
     pub(crate) fails_on_one_side_only: bool,
     /// Whether every value of one side is above every value of the other.
@@ -53,7 +53,7 @@ impl MetricTest {
         if count < RUNS_MIN {
             return Some(Self {
                 means,
-                p_value: None,
+                test: None,
                 fails_on_one_side_only: false,
                 are_disjoint: false,
                 is_order_unknown: false,
@@ -62,10 +62,10 @@ impl MetricTest {
 
         let numbers = Sides { old, new };
         let logs = logarithms(metric, &numbers);
-        let p_value = if old_seeds == new_seeds {
-            paired_t_test(&logs.old, &logs.new)
+        let test = if old_seeds == new_seeds {
+            TTest::paired(&logs.old, &logs.new)
         } else {
-            welch_t_test(SampleMean::new(&logs.old), SampleMean::new(&logs.new))
+            TTest::welch(SampleMean::new(&logs.old), SampleMean::new(&logs.new))
         };
 
         let fails_on_one_side_only = metric.is_error_count()
@@ -77,7 +77,7 @@ impl MetricTest {
         let bounded = runs.as_ref().map(|side| side.iter().all(|run| is_lower_bound(metric, run)));
         let is_smaller_bounded = if means.old.number < means.new.number { bounded.old } else { bounded.new };
         let is_order_unknown = is_smaller_bounded && bounded.old != bounded.new;
-        Some(Self { means, p_value: Some(p_value), fails_on_one_side_only, are_disjoint, is_order_unknown })
+        Some(Self { means, test: Some(test), fails_on_one_side_only, are_disjoint, is_order_unknown })
     }
 }
 

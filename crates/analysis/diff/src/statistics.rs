@@ -5,4 +5,4 @@ mod student;
 mod t_test;
 
 pub(crate) use multiple_tests::benjamini_hochberg;
-pub(crate) use t_test::{SampleMean, paired_t_test, welch_t_test};
+pub(crate) use t_test::{SampleMean, TTest};

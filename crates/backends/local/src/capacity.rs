@@ -225,11 +225,11 @@ mod tests {
         let error = tight(|machine| machine.descriptors = Some(10_079));
         assert!(error.contains("prlimit --pid $$ --nofile=10080:10080"), "{error}");
         assert!(error.contains("9,999"), "{error}");
-        assert!(!error.contains("--processes"), "the stepped clock needs a single process: {error}");
+        assert!(error.contains("--processes 2"), "{error}");
 
         let few_descriptors = Resources { descriptors: Some(10_079), ..machine() };
-        let error = rejection(&["cluster.nodes=10000", "clock=real"], true, &few_descriptors);
-        assert!(error.is_some_and(|error| error.contains("--processes 2")));
+        let error = rejection(&["cluster.nodes=10000", "clock=stepped", "network.latency=1ms"], true, &few_descriptors);
+        assert!(error.is_some_and(|error| !error.contains("--processes")), "it needs a single process");
 
         let error = tight(|machine| machine.ports = Some(39));
         assert!(error.contains("9,906"), "{error}");

@@ -14,6 +14,7 @@ pub(crate) fn builder(preset: &str) -> ScenarioBuilder {
     let mut builder = Registry::new([rumormill_node::all()]).builder();
     builder.apply_preset(preset).expect("a preset");
     builder.set("clock=real").expect("a clock");
+    builder.set("node.sync=delta-tree").expect("a strategy");
     builder
 }
 

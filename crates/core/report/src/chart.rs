@@ -1,53 +1,34 @@
 //! SVG charts, styled by CSS in the HTML report and by inline attributes in standalone files.
 //!
 //! The live page, the saved report and `--plot` share these charts. Each is a [`Drawing`], so it can be
-//! rendered at different sizes for desktop, mobile and a [`slide`].
+//! rendered at different sizes for desktop, mobile and a slide.
 
-mod bytes;
+mod axis;
 mod colors;
-mod distribution;
-mod frame;
+pub(crate) mod cumulative;
 mod lines;
 pub mod load;
-mod pareto;
-mod percentiles;
 mod plain;
 mod plot;
-mod rows;
+pub(crate) mod scoreboard;
 mod slide;
 mod svg;
-mod sweep;
+pub(crate) mod sweep;
 mod timeline;
-mod trade_off;
+pub(crate) mod trade_off;
 
-pub(crate) use bytes::by_category;
 pub(crate) use colors::{color, colors};
-pub use lines::{DataPoint, Line, LineChart};
-pub(crate) use percentiles::percentiles;
 pub use plot::Plot;
-pub(crate) use plot::histogram_charts;
-pub use slide::slide;
-pub(crate) use sweep::Sweep;
-
-use crate::scale;
-pub use crate::scale::Scale;
-pub use svg::Svg;
-pub(crate) use svg::escape;
+use rumormill_results::Metric;
+use svg::Svg;
 pub use timeline::{Timeline, Track};
 
-/// The palettes for light and dark mode.
-pub(crate) const COLORS: &str = include_str!("chart/colors.css");
-pub(crate) const CHARTS: &str = include_str!("chart/charts.css");
+use crate::layout::featured::card_heading;
 
-/// Values that differ by less than this factor aren't worth a chart.
-const FLAT_FACTOR: f64 = 1.05;
-/// The maximum number of variants in a chart, which is the number of colors.
+pub(crate) const STYLESHEET: &str = include_str!("chart/charts.css");
+
+/// The maximum number of lines in a chart, which is the number of colors that any name can have.
 const VARIANTS_MAX: usize = 16;
-
-/// The width of a small chart, in CSS pixels.
-const WIDTH: f64 = 340.0;
-/// Approximate number of labels that fit along the horizontal axis.
-const TICKS: usize = 4;
 
 /// A chart's dimensions, in CSS pixels.
 #[derive(Clone, Copy, Debug)]
@@ -57,30 +38,41 @@ pub struct Size {
 }
 
 impl Size {
-    /// Fits three abreast on a desktop, or one on a phone.
-    pub(crate) const SMALL: Self = Self { width: WIDTH, height: 230.0 };
+    /// Fits on a phone.
+    pub(crate) const SMALL: Self = Self { width: 330.0, height: 230.0 };
+
+    pub(crate) const fn narrow(self) -> Self {
+        Self { width: Self::SMALL.width, ..self }
+    }
 }
 
 /// Renders a chart at a given size. Returns `None` if it has no data.
 pub type Drawing<'a> = Box<dyn Fn(Size) -> Option<Chart> + 'a>;
 
 /// A rendered chart with its title, captions and legend.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Chart {
     /// Identifies the chart in its `data-chart` attribute.
-    pub kind: &'static str,
-    /// The heading.
-    pub title: String,
-    /// Explanatory notes.
-    pub captions: Vec<String>,
-    /// Pairs of a CSS color class and its label.
-    pub legend: Vec<(String, String)>,
-    /// The drawing.
-    pub svg: Svg,
+    pub(crate) kind: &'static str,
+    pub(crate) title: String,
+    pub(crate) subtitle: String,
+    pub(crate) captions: Vec<String>,
+    /// Pairs of a color and its label.
+    pub(crate) legend: Vec<(usize, String)>,
+    pub(crate) svg: Svg,
 }
 
-fn is_flat(values: impl Iterator<Item = f64> + Clone) -> bool {
-    values.clone().fold(0.0, f64::max) <= FLAT_FACTOR * values.fold(f64::INFINITY, f64::min)
+impl Chart {
+    /// A chart that has yet to be drawn.
+    fn new(kind: &'static str, title: &str, subtitle: &str) -> Self {
+        Self { kind, title: title.to_owned(), subtitle: subtitle.to_owned(), ..Self::default() }
+    }
+
+    /// Like [`new`](Self::new), with the heading of a metric.
+    pub(crate) fn of(kind: &'static str, metric: Metric) -> Self {
+        let [title, subtitle] = card_heading(metric);
+        Self::new(kind, &title, &subtitle)
+    }
 }
 
 /// Groups items in the order in which their keys first appear.

@@ -4,6 +4,7 @@
 //! and legend toggles, so the page is complete without it.
 
 mod charts;
+mod figures;
 mod live;
 mod report;
 
@@ -11,21 +12,18 @@ use base64::{Engine, prelude::BASE64_STANDARD};
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 use ring::digest::{SHA256, digest};
 use rumormill_protocol::is_hidden;
-use rumormill_results::Status;
+use rumormill_results::Invocation;
 
 use crate::{
-    chart::{CHARTS, COLORS},
-    layout::{Block, Fact, Layout, Table, Tone, machine, threshold_line},
+    chart::STYLESHEET,
+    layout::{Block, Fact, Interval, Layout, Table, Tone},
 };
 
-pub use self::{charts::chart_grid, live::live_page, report::report};
+pub use self::{live::live_page, report::report};
 
 const STYLE: &str = include_str!("html/style.css");
 const SCRIPT: &str = include_str!("html/page.js");
 const LIVE_SCRIPT: &str = concat!(include_str!("html/page.js"), include_str!("html/live.js"));
-
-/// A longer table of key figures is folded, so that the main chart starts on the first screen.
-const KEY_ROWS_MAX: usize = 8;
 
 /// The prefix that distinguishes our reports from a user's files.
 pub(crate) const BEGINNING: &str = concat!(
@@ -36,22 +34,19 @@ pub(crate) const BEGINNING: &str = concat!(
 
 /// The parts of a page that don't come from its [`Layout`].
 #[derive(Default)]
-pub struct Page {
-    /// The charts that answer the question, above the key figures.
-    pub lead_chart: Markup,
-    /// The chart below the key figures and the conditions.
-    pub main_chart: Markup,
-    /// The charts below the remaining tables.
-    pub other_charts: Markup,
-    /// The [`collapsed`] sections at the end.
-    pub details: Markup,
+struct Page {
+    /// The charts or tables that answer the question.
+    lead: Markup,
+    /// What follows the warnings.
+    body: Markup,
+    /// The [`folded`] sections at the end.
+    folds: Markup,
     /// The progress bar, if the command is still running.
-    pub progress: Option<Markup>,
+    progress: Option<Markup>,
 }
 
 impl Page {
-    /// Renders the complete document. The key figures are the layout's cards, or else its first table.
-    pub fn render(&self, layout: &Layout) -> String {
+    fn render(&self, layout: &Layout) -> String {
         let (status, script, connections) = match self.progress {
             Some(_) => ("RUNNING".to_owned(), LIVE_SCRIPT, "; connect-src 'self'"),
             None => (layout.status.to_string(), SCRIPT, ""),
@@ -73,7 +68,7 @@ impl Page {
                     };
                     link rel="icon" href="data:,";
                     title { (status) " " (without_hidden(&layout.title)) }
-                    style { (PreEscaped(COLORS)) (PreEscaped(CHARTS)) (PreEscaped(STYLE)) }
+                    style { (PreEscaped(STYLESHEET)) (PreEscaped(STYLE)) }
                 }
                 body {
                     main { (PreEscaped(without_hidden(&self.content(layout, &status).into_string()))) }
@@ -87,119 +82,91 @@ impl Page {
     }
 
     fn content(&self, layout: &Layout, status: &str) -> Markup {
-        let mut tables = layout.blocks.iter().filter_map(|block| match block {
-            Block::Table(table) => Some(table),
-            _ => None,
-        });
-        let key_table = if layout.cards.is_empty() { tables.next() } else { None };
-
-        html! {
-            (self.header(layout, status))
-            div id="lead-chart" { (self.lead_chart) }
-            div id="figures" { (key_figures(layout, key_table)) }
-            div id="conditions" { (facts(&layout.conditions)) }
-            ul id="warnings" { (warnings(layout, false)) }
-            div id="main-chart" { (self.main_chart) }
-            (section("Statistics", "statistics", html! { @for content in tables { (table(content)) } }))
-            (self.other_charts)
-            div id="details" {
-                (self.details)
-                (collapsed("Machine", html! { p { (machine(&layout.invocation.machine)) } }))
-            }
-        }
-    }
-
-    fn header(&self, layout: &Layout, status: &str) -> Markup {
-        let status_color = if self.progress.is_some() { "s0" } else { color(layout.status < Status::Fail) };
+        let Invocation { command, started_at, .. } = &layout.invocation;
+        let passed: Vec<_> =
+            layout.notices().into_iter().filter(|notice| notice.tone == Tone::Good).collect();
         html! {
             header {
-                h1 {
-                    span id="status" class=(status_color) { (status) } " " (layout.title)
-                    @if let Some(bar) = &self.progress { (bar) }
-                }
-                p.note { time { (layout.invocation.started_at) } " " code { (layout.invocation.command) } }
-                @for line in layout.conclusion.iter().chain(&layout.headlines) { p.headline { (line) } }
-                ul id="thresholds" {
-                    @for result in &layout.thresholds {
-                        (item(&threshold_line(result), color(result.passed)))
-                    }
-                }
-                ul id="errors" { (warnings(layout, true)) }
+                b { "rumormill" }
+                code { (command.trim_start_matches("rumormill ")) }
+                time datetime=(started_at) { (started_at.split('T').next().unwrap_or_default()) }
+                @if let Some(bar) = &self.progress { (bar) }
+                span #status.(tone_class(self.progress.is_none().then(|| layout.tone()))) { (status) }
             }
+            h1 { (layout.title) }
+            p { (layout.setting) " " (layout.remark) }
+            (notices(layout, Tone::Bad))
+            div #lead { (self.lead) }
+            (notices(layout, Tone::Warning))
+            (self.body)
+            dl.card #conditions {
+                (facts(&layout.conditions))
+                @if !passed.is_empty() {
+                    div { dt { "checks" } @for line in passed { dd { span.good { (line.marker) } " " (line.text) } } }
+                }
+            }
+            (self.folds)
         }
     }
 }
 
-/// The warnings that make the result invalid, or the others.
-fn warnings(layout: &Layout, invalidates: bool) -> Markup {
-    let lines = layout.warning_lines().filter(|(warning, _)| warning.invalidates == invalidates);
-    html! { @for (_, line) in lines { (item(&line, if invalidates { "bad" } else { "warn" })) } }
-}
-
-fn key_figures(layout: &Layout, key_table: Option<&Table>) -> Markup {
-    let all_facts = html! {
-        @for block in &layout.blocks { @if let Block::Facts(content) = block { (facts(content)) } }
-    };
+fn notices(layout: &Layout, tone: Tone) -> Markup {
+    let lines: Vec<_> = layout.notices().into_iter().filter(|notice| notice.tone == tone).collect();
     html! {
-        @if layout.leads_with_findings { (all_facts) }
-        @if let Some(content) = key_table {
-            (table(content))
-            @if content.rows.len() > KEY_ROWS_MAX {
-                details { summary { "Show all " (content.rows.len()) " rows" } }
-            }
-        } @else {
-            div.cards {
-                @for card in &layout.cards {
-                    div.card { (card.label) " " strong { (card.value) } " " (card.detail) }
-                }
+        @if !lines.is_empty() {
+            ul.card.notices.(tone_class(Some(tone))) { @for line in lines { li { (line.marker) " " span { (line.text) } } } }
+        }
+    }
+}
+
+const fn tone_class(tone: Option<Tone>) -> &'static str {
+    match tone {
+        Some(Tone::Good) => "good",
+        Some(Tone::Warning) => "warn",
+        Some(Tone::Bad) => "bad",
+        None => "",
+    }
+}
+
+/// A card with tables and facts, or nothing if it would be empty.
+fn blocks_card(blocks: &[Block]) -> Markup {
+    let content = html! {
+        @for block in blocks {
+            @match block {
+                Block::Table(content) if !content.is_empty() => (table(content)),
+                Block::Facts(content) if !content.is_empty() => dl { (facts(content)) },
+                _ => {},
             }
         }
-        @if !layout.leads_with_findings { (all_facts) }
-    }
-}
-
-const fn color(is_good: bool) -> &'static str {
-    if is_good { "good" } else { "bad" }
-}
-
-const fn tone_class(tone: Tone) -> &'static str {
-    match tone {
-        Tone::Good => "good",
-        Tone::Warning => "warn",
-        Tone::Bad => "bad",
-    }
-}
-
-fn item(line: &Fact, class: &str) -> Markup {
-    html! { li { span class=(class) { (line.label) } " " (line.text) } }
-}
-
-fn block(block: &Block) -> Markup {
-    match block {
-        Block::Table(content) => table(content),
-        Block::Facts(content) => facts(content),
-        Block::Histogram(..) => Markup::default(),
-    }
+    };
+    html! { @if !content.0.is_empty() { section.card { (content) } } }
 }
 
 fn facts(facts: &[Fact]) -> Markup {
-    html! { dl { @for fact in facts { dt { (fact.label) } dd { (fact.text) } } } }
+    html! { @for fact in facts { div { dt { (fact.label) } dd { (fact.text) } } } }
 }
 
 /// A table that scrolls sideways if it is too wide.
-pub fn table(table: &Table) -> Markup {
+fn table(table: &Table) -> Markup {
     html! {
         div.scroll { table {
-            thead { tr {
-                td { (table.title) }
-                @for heading in table.headings() { th scope="col" { (heading) } }
-            } }
-            @for (index, (label, cells)) in table.rows.iter().enumerate() {
-                @if cells.is_empty() {
-                    tr { th scope="rowgroup" colspan=(table.columns.len() + 1) { (label) } }
-                } @else {
-                    tr class=[table.tones.get(&index).copied().map(tone_class)] {
-                        th scope="row" { (label) } @for cell in cells { td { (cell) } }
+            thead { tr { th { (table.title) } @for column in &table.columns { th scope="col" { (column.name()) } } } }
+            @for row in &table.rows {
+                tr.best[row.is_best] {
+                    @if row.cells.is_empty() {
+                        th scope="rowgroup" colspan=(table.columns.len() + 1) { (row.label) }
+                    } @else {
+                        th scope="row" {
+                            @if let Some(tone) = row.tone { span.(tone_class(row.tone)) { (tone.symbol()) } " " }
+                            (row.label)
+                        }
+                    }
+                    @for cell in &row.cells {
+                        td class=[cell.tone.and(Some(tone_class(cell.tone)))] title=[&cell.tooltip] {
+                            (cell.text)
+                            @if !cell.spread.is_empty() { " " small { (cell.spread) } }
+                            @if let Some(change) = cell.interval { (interval(change)) }
+                        }
                     }
                 }
             }
@@ -207,13 +174,20 @@ pub fn table(table: &Table) -> Markup {
     }
 }
 
-/// A titled section with `id` as its anchor, or nothing if it would be empty.
-fn section(title: &str, id: &str, content: Markup) -> Markup {
-    html! { @if !content.0.is_empty() { section id=(id) { h2 { (title) } (content) } } }
+fn interval(Interval { estimate, ends, tolerated }: Interval) -> Markup {
+    let percent = |position: f64| format!("{:.1}%", 100.0 * position);
+    html! {
+        svg {
+            rect.phase.key x=(percent(tolerated[0])) width=(percent(tolerated[1] - tolerated[0])) height="100%" {}
+            line.thin.key x1="50%" x2="50%" y2="100%" {}
+            line.solid x1=(percent(ends[0])) x2=(percent(ends[1])) y1="50%" y2="50%" {}
+            circle.spot cx=(percent(estimate)) cy="50%" r="4" {}
+        }
+    }
 }
 
 /// A section that opens on click, or nothing if it would be empty.
-pub fn collapsed(title: &str, content: Markup) -> Markup {
+fn folded(title: &str, content: Markup) -> Markup {
     html! { @if !content.0.is_empty() { details { summary { (title) } (content) } } }
 }
 
@@ -229,7 +203,7 @@ mod tests {
     #[test]
     fn page_has_the_expected_prefix_and_no_control_characters() {
         let layout = Layout { title: "a\u{1b}b".to_owned(), ..Layout::default() };
-        let page = Page { details: html! { pre { "c\u{202e}d\n<e>" } }, ..Page::default() }.render(&layout);
+        let page = Page { folds: html! { pre { "c\u{202e}d\n<e>" } }, ..Page::default() }.render(&layout);
         assert!(page.starts_with(BEGINNING), "{page}");
         assert!(page.contains("<title>OK a b</title>"), "{page}");
         assert!(page.contains("<pre>c d\n&lt;e&gt;</pre>"), "{page}");

@@ -5,7 +5,7 @@
 //!    └─► JSON | CSV | Prometheus | charts
 //! ```
 //!
-//! Start with [`Layout`], which arranges a summary into conditions, tables, thresholds, warnings and a status. The
+//! Start with [`Layout`], which arranges a summary into an answer, conditions, tables, checks and a status. The
 //! renderers only format a layout, so `diff` reuses them with its own tables.
 
 pub mod chart;
@@ -17,7 +17,7 @@ pub mod layout;
 mod scale;
 pub mod terminal;
 
-pub use distribution::Distribution;
+pub use distribution::MAIN_HISTOGRAMS;
 pub use files::{
     Export, HTML, RUN_FILES, ReadFile, histogram_files, is_export, read_histograms, read_recording,
     run_files, summary_file_names, summary_files,

@@ -1,8 +1,11 @@
 //! Linear, logarithmic and percentile axis scales.
 
+use rumormill_protocol::Unit;
+use rumormill_results::{Value, format};
+
 /// Maps values to positions on an axis.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub enum Scale {
+pub(crate) enum Scale {
     /// Linear between two values.
     Linear(f64, f64),
     /// Logarithmic between two values above 0.
@@ -15,7 +18,7 @@ pub enum Scale {
 /// The max/min ratio at which a size axis becomes logarithmic.
 const SIZE_LOG_SCALE_RATIO: f64 = 4.0;
 /// The max/min ratio at which any other axis may become logarithmic.
-const LOG_SCALE_RATIO: f64 = 8.0;
+pub(crate) const LOG_SCALE_RATIO: f64 = 30.0;
 /// Padding at each end of a linear axis, as a fraction of its range.
 const MARGIN_FRACTION: f64 = 0.04;
 
@@ -46,24 +49,32 @@ impl Scale {
         Self::Linear(value_min - margin, value_max + margin)
     }
 
-    /// Extends the upper end by a sixth.
-    pub(crate) fn with_room_above(self) -> Self {
-        const MORE: f64 = 7.0 / 6.0;
+    /// A log scale for a wide range of values, and otherwise a linear scale from 0. Both leave room for labels.
+    pub(crate) fn fitting(values: impl Iterator<Item = Value> + Clone) -> Self {
+        let smallest = values.clone().map(|value| value.number).fold(f64::INFINITY, f64::min);
+        let largest = 1.1 * values.map(|value| value.number).fold(0.0, f64::max);
+        Self::logarithmic(0.8 * smallest, largest, LOG_SCALE_RATIO).unwrap_or_else(|| Self::up_to(largest))
+    }
+
+    /// Widens the scale to round ends.
+    pub(crate) fn rounded(self) -> Self {
         match self {
-            Self::Linear(low, _) => Self::Linear(low, self.value(MORE)),
-            Self::Log(low, _) => Self::Log(low, self.value(MORE)),
-            Self::Nines(most) => Self::Nines(most),
+            Self::Linear(low, high) if low < high => {
+                let step = round_step((high - low) / 6.0);
+                Self::Linear((low / step).floor() * step, (high / step).ceil() * step)
+            }
+            Self::Log(low, high) => Self::Log(round_step(low / 2.0), round_step(high)),
+            _ => self,
         }
     }
 
-    /// A log scale if the values span at least a factor of `log_scale_ratio`, and otherwise a linear scale
-    /// from 0.
-    pub fn fitting(smallest: f64, largest: f64, log_scale_ratio: f64) -> Self {
-        Self::logarithmic(smallest, largest, log_scale_ratio).unwrap_or_else(|| Self::up_to(largest))
+    /// What to append to the title of an axis.
+    pub(crate) const fn note(self) -> &'static str {
+        if matches!(self, Self::Log(..)) { " (log)" } else { "" }
     }
 
     /// A logarithmic scale if the values differ at least by the factor `log_scale_ratio`.
-    pub(crate) fn logarithmic(smallest: f64, largest: f64, log_scale_ratio: f64) -> Option<Self> {
+    fn logarithmic(smallest: f64, largest: f64, log_scale_ratio: f64) -> Option<Self> {
         (smallest > 0.0 && largest.is_finite() && largest / smallest >= log_scale_ratio)
             .then_some(Self::Log(smallest * 0.9, largest * 1.1))
     }
@@ -100,11 +111,27 @@ impl Scale {
     }
 }
 
-fn linear_ticks(low: f64, high: f64, target_count: usize) -> Vec<f64> {
-    let rough = (high - low) / target_count.max(1) as f64;
+/// Formats a round value without trailing zeros.
+pub(crate) fn tick_label(unit: Unit, value: f64) -> String {
+    match unit {
+        Unit::Bytes => format::bytes(value),
+        Unit::Rate => format::rate(value),
+        Unit::Micros => format::time(value / 1e6),
+        Unit::Seconds => format::time(value),
+        Unit::Fraction => format::percent(value),
+        Unit::Count | Unit::Plain | Unit::Precise => format::short_number(value),
+    }
+}
+
+/// Rounds up to 1, 2 or 5 times a power of ten.
+fn round_step(rough: f64) -> f64 {
     let power = 10.0_f64.powf(rough.log10().floor());
     let step = [1.0, 2.0, 5.0, 10.0].map(|step| step * power).into_iter().find(|&step| step >= rough * 0.999);
-    let step = step.unwrap_or(power * 10.0);
+    step.unwrap_or(power * 10.0)
+}
+
+fn linear_ticks(low: f64, high: f64, target_count: usize) -> Vec<f64> {
+    let step = round_step((high - low) / target_count.max(1) as f64);
     if !step.is_normal() {
         return Vec::new();
     }

@@ -1,6 +1,5 @@
 //! Renders a layout as text for a terminal.
 
-mod bars;
 mod histograms;
 mod table;
 
@@ -9,9 +8,8 @@ use rumormill_protocol::{
     printable,
     text::{paragraph, width},
 };
-use rumormill_results::Status;
 
-use crate::layout::{Block, Fact, Layout, threshold_line};
+use crate::layout::{Block, Fact, Layout, Tone};
 
 pub use self::table::table;
 
@@ -31,49 +29,52 @@ pub struct Options {
     pub location: String,
 }
 
-/// Conditions, tables, headlines, thresholds, warnings and status, separated by blank lines.
+#[derive(Clone, Copy)]
+struct Palette {
+    has_color: bool,
+}
+
+impl Palette {
+    const fn plain(self) -> Style {
+        Style::new().force_styling(self.has_color)
+    }
+
+    const fn tone(self, tone: Option<Tone>) -> Style {
+        match tone {
+            Some(Tone::Good) => self.plain().green(),
+            Some(Tone::Warning) => self.plain().yellow(),
+            Some(Tone::Bad) => self.plain().red(),
+            None => self.plain(),
+        }
+    }
+}
+
+/// The conditions and the blocks, followed by the warnings, the checks, the answer and the status.
 pub fn render(layout: &Layout, options: &Options) -> String {
     let line_width = options.line_width.unwrap_or(WIDTH);
-    let plain = || Style::new().force_styling(options.has_color);
+    let palette = Palette { has_color: options.has_color };
 
-    let mut parts = Vec::new();
+    let mut parts = vec![paint(&facts(line_width, &layout.conditions), &palette.plain().dim())];
     parts.extend(layout.blocks.iter().map(|block| match block {
-        Block::Table(content) => table::render(content, line_width, options.has_color),
+        Block::Table(content) => table::render(content.clone(), line_width, palette),
         Block::Facts(content) => facts(line_width, content),
-        Block::Histogram(distribution, histogram) => histograms::render(*distribution, histogram, line_width),
+        Block::Histograms(content) => histograms::render(content, line_width, palette),
     }));
-    parts.push(
-        layout
-            .headlines
-            .iter()
-            .map(|line| paint(&paragraph(line_width, "", line), &plain().bold()))
-            .collect(),
-    );
-
-    let thresholds = layout.thresholds.iter().map(|result| {
-        item(
-            line_width,
-            &threshold_line(result),
-            &if result.passed { plain().green() } else { plain().red() },
-        )
-    });
-    parts.push(thresholds.collect());
-    let position = if layout.leads_with_findings { parts.len() } else { 0 };
-    parts.insert(position, paint(&facts(line_width, &layout.conditions), &plain().dim()));
-
-    let warnings = layout.warning_lines().map(|(warning, line)| {
-        item(line_width, &line, &if warning.invalidates { plain().red() } else { plain().yellow() })
-    });
-    parts.push(warnings.collect());
-    parts.extend(layout.conclusion.iter().map(|line| paint(&printable(line), &plain().bold())));
-
-    let style = if layout.status >= Status::Fail { plain().red() } else { plain().green() };
-    let status = format!("{}  {}", style.bold().apply_to(layout.status), printable(&options.location));
-    let hints: String = options.hints.iter().map(|hint| format!("hint: {}\n", printable(hint))).collect();
-    parts.push(format!("{hints}{}\n", status.trim_end()));
-
     parts.retain(|part| !part.is_empty());
-    parts.join("\n")
+    let mut text = parts.join("\n");
+    text += &paint(paragraph(line_width, "", &layout.remark).trim_end(), &palette.plain().dim());
+    text.push('\n');
+
+    for notice in layout.notices() {
+        let lines = paragraph(line_width, &format!("{} ", notice.marker), &notice.text);
+        let marker = palette.tone(Some(notice.tone)).apply_to(&notice.marker);
+        text += &lines.replacen(&notice.marker, &marker.to_string(), 1);
+    }
+    text.extend(options.hints.iter().map(|hint| format!("hint: {}\n", printable(hint))));
+    text += &paint(&paragraph(line_width, "", &format!("{}.", layout.title)), &palette.plain().bold());
+
+    let status = palette.tone(Some(layout.tone())).bold().apply_to(layout.status);
+    text + format!("{status}  {}", printable(&options.location)).trim_end() + "\n"
 }
 
 /// Labeled lines, aligned and wrapped.
@@ -85,11 +86,7 @@ pub fn facts(line_width: usize, facts: &[Fact]) -> String {
     lines.collect()
 }
 
-fn item(line_width: usize, line: &Fact, style: &Style) -> String {
-    paint(&paragraph(line_width, &format!("{} ", line.label), &line.text), style)
-}
-
 /// Styles each line separately, so that no color leaks if the output is truncated.
 fn paint(text: &str, style: &Style) -> String {
-    text.lines().map(|line| format!("{}\n", style.apply_to(line))).collect()
+    text.lines().map(|line| format!("{}\n", style.apply_to(line.trim_end()))).collect()
 }

@@ -282,7 +282,8 @@ impl Metric {
         }
     }
 
-    fn suffix(self) -> Option<&'static str> {
+    /// The statistic or the message type.
+    pub fn suffix(self) -> Option<&'static str> {
         self.statistic.map(Statistic::key).or(self.message_type)
     }
 

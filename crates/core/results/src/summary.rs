@@ -210,17 +210,62 @@ impl Summary {
     /// Whether the scenario's faults crash nodes, which makes detection its main result. The crash round that
     /// follows a healthy run doesn't count.
     pub fn has_crashes(&self) -> bool {
-        self.fault_kinds().any(|kind| kind == FaultKind::Crash.name())
+        self.conditions().iter().any(|cluster| cluster.faults.contains_key(FaultKind::Crash.name()))
     }
 
-    /// Whether the conditions change during a run, other than through crashes.
+    /// Whether the scenario has faults, churn, stages or a trace.
     pub fn changes_over_time(&self) -> bool {
-        self.fault_kinds().any(|kind| kind != FaultKind::Crash.name())
+        self.conditions().iter().any(|cluster| !cluster.faults.is_empty() || cluster.trace.is_some())
             || self.rows.iter().any(|row| !row.stages.is_empty())
     }
 
-    fn fault_kinds(&self) -> impl Iterator<Item = &String> {
-        self.rows.iter().filter_map(Row::cluster).flat_map(|cluster| cluster.faults.keys())
+    /// The rows whose errors count: those with a result, except for load steps that overloaded the cluster.
+    pub fn checked_rows(&self) -> Vec<&Row> {
+        let is_checked = |row: &&Row| match &row.step {
+            Some(step) => step.has_passed() && step.belongs_to_search(step.test),
+            None => row.conditions.is_some(),
+        };
+        self.rows.iter().filter(is_checked).collect()
+    }
+
+    /// Whether a row failed a threshold on this metric.
+    pub fn has_failed(&self, row: &Row, metric: Metric) -> bool {
+        let failed = self.thresholds.iter().filter(|result| !result.passed && row.status == Status::Fail);
+        let on_metric = failed.filter(|result| {
+            Threshold::parse(&result.threshold, true).is_ok_and(|threshold| threshold.metric() == metric)
+        });
+        let name = row.name();
+        on_metric.flat_map(|result| &result.checks).any(|check| !check.passed && check.row == name)
+    }
+
+    /// Whether a row is the [cheapest that passes](Self::cheapest_passing), among rows that are all valid.
+    pub fn is_cheapest(&self, row: &Row) -> bool {
+        self.status.is_valid()
+            && self.cheapest_passing.as_ref().is_some_and(|best| best.row == Some(row.name()))
+    }
+
+    /// Whether a row of a valid comparison has clearly the lowest value, without having done less work.
+    pub fn is_lowest(&self, row: &Row, metric: Metric) -> bool {
+        let Some(own) = row.metrics.get(metric) else { return false };
+        let is_beaten = |other: &Row| {
+            other.metrics.get(metric).is_some_and(|value| own.is_clearly_below(&value))
+                && (metric.is_latency() || row.has_state() || !other.has_state())
+        };
+
+        // Only a row that can be taken at face value has a ratio.
+        self.status.is_valid()
+            && row.relative.is_some()
+            && row.metrics.count(metric::UNDETECTED) == 0
+            && self.rows.iter().all(|other| other.name() == row.name() || is_beaten(other))
+    }
+
+    /// Names a row by its values of these parameters, and by its variant if the rows have several.
+    pub fn row_label(&self, row: &Row, parameters: &[Parameter]) -> String {
+        let mut words: Vec<_> = parameters.iter().map(|parameter| parameter.phrase(&row.point)).collect();
+        if words.is_empty() || self.rows.iter().any(|other| other.variant != row.variant) {
+            words.insert(0, row.variant.clone());
+        }
+        words.join(", ")
     }
 
     /// Whether some point has several variants.
@@ -255,6 +300,16 @@ impl Summary {
 }
 
 impl Row {
+    /// The sync strategy, if the protocol offers a choice.
+    pub fn strategy(&self) -> Option<&str> {
+        self.setup.as_ref()?.strategy.as_deref()
+    }
+
+    /// Whether its nodes replicate state, rather than only broadcasting events.
+    pub fn has_state(&self) -> bool {
+        self.cluster().is_some_and(|cluster| cluster.workload.state_bytes_per_node.is_some())
+    }
+
     /// The name by which warnings and thresholds refer to the row, such as `delta nodes=100`.
     pub fn name(&self) -> String {
         self.point.row_name(&self.variant)

@@ -306,7 +306,7 @@ mod tests {
             [
                 "fault 1.kind is \"crash\" there and \"leave\" here",
                 "node.fanout is 3 there and 4 here",
-                "node.sync is \"delta-tree\" there and \"rumor\" here",
+                "node.sync is \"delta\" there and \"rumor\" here",
             ]
         );
 

@@ -1,12 +1,17 @@
 //! Student's t distribution.
 
-use statrs::function::beta::beta_reg;
+use statrs::function::beta::{beta_reg, inv_beta_reg};
 
 /// The two-sided tail probability of Student's t with `freedom` degrees of freedom.
 ///
 /// The value is I_x(ν/2, 1/2) with x = ν/(ν + t²) (Abramowitz and Stegun 26.7.1).
 pub(super) fn student_tail(t: f64, freedom: f64) -> f64 {
     if t.is_nan() { 1.0 } else { beta_reg(freedom / 2.0, 0.5, freedom / (freedom + t * t)) }
+}
+
+/// The inverse of [`student_tail`].
+pub(super) fn critical_value(probability: f64, freedom: f64) -> f64 {
+    (freedom / inv_beta_reg(freedom / 2.0, 0.5, probability) - freedom).sqrt()
 }
 
 #[cfg(test)]

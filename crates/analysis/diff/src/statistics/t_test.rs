@@ -2,7 +2,7 @@
 
 use rumormill_results::mean;
 
-use super::student::student_tail;
+use super::student::{critical_value, student_tail};
 
 /// The mean of at least two values.
 #[derive(Clone, Copy, Debug)]
@@ -23,26 +23,48 @@ impl SampleMean {
     }
 }
 
-/// The p-value for paired samples.
-pub(crate) fn paired_t_test(old: &[f64], new: &[f64]) -> f64 {
-    let differences: Vec<f64> = old.iter().zip(new).map(|(old, new)| new - old).collect();
-    let difference = SampleMean::new(&differences);
-    p_value(difference.mean, difference.standard_error, difference.degrees_of_freedom())
+/// The estimated difference between two means.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) struct TTest {
+    difference: f64,
+    standard_error: f64,
+    degrees_of_freedom: f64,
 }
 
-/// The p-value for independent samples whose variances may differ (Welch 1947, Biometrika 34).
-pub(crate) fn welch_t_test(old: SampleMean, new: SampleMean) -> f64 {
-    let standard_error = old.standard_error.hypot(new.standard_error);
-    let weights =
-        [old, new].map(|side| (side.standard_error / standard_error).powi(4) / side.degrees_of_freedom());
-    p_value(new.mean - old.mean, standard_error, weights.iter().sum::<f64>().recip())
-}
-
-fn p_value(difference: f64, standard_error: f64, degrees_of_freedom: f64) -> f64 {
-    if standard_error == 0.0 {
-        return if difference == 0.0 { 1.0 } else { 0.0 };
+impl TTest {
+    /// Compares paired samples.
+    pub(crate) fn paired(old: &[f64], new: &[f64]) -> Self {
+        let differences: Vec<f64> = old.iter().zip(new).map(|(old, new)| new - old).collect();
+        let sample @ SampleMean { mean, standard_error, .. } = SampleMean::new(&differences);
+        Self { difference: mean, standard_error, degrees_of_freedom: sample.degrees_of_freedom() }
     }
-    if degrees_of_freedom > 0.0 { student_tail(difference / standard_error, degrees_of_freedom) } else { 1.0 }
+
+    /// Compares independent samples whose variances may differ (Welch 1947, Biometrika 34).
+    pub(crate) fn welch(old: SampleMean, new: SampleMean) -> Self {
+        let standard_error = old.standard_error.hypot(new.standard_error);
+        let weights =
+            [old, new].map(|side| (side.standard_error / standard_error).powi(4) / side.degrees_of_freedom());
+        let degrees_of_freedom = weights.iter().sum::<f64>().recip();
+        Self { difference: new.mean - old.mean, standard_error, degrees_of_freedom }
+    }
+
+    pub(crate) fn p_value(self) -> f64 {
+        let Self { difference, standard_error, degrees_of_freedom } = self;
+        if standard_error == 0.0 {
+            return if difference == 0.0 { 1.0 } else { 0.0 };
+        }
+        if degrees_of_freedom > 0.0 {
+            student_tail(difference / standard_error, degrees_of_freedom)
+        } else {
+            1.0
+        }
+    }
+
+    /// The confidence interval of the difference, which excludes 0 if the p-value is below `significance`.
+    pub(crate) fn interval(self, significance: f64) -> [f64; 2] {
+        let margin = self.standard_error * critical_value(significance, self.degrees_of_freedom.max(1.0));
+        [self.difference - margin, self.difference + margin]
+    }
 }
 
 #[cfg(test)]
@@ -55,15 +77,21 @@ mod tests {
         let first = [0.7, -1.6, -0.2, -1.2, -0.1, 3.4, 3.7, 0.8, 0.0, 2.0];
         let second = [1.9, 0.8, 1.1, 0.1, -0.1, 4.4, 5.5, 1.6, 4.6, 3.4];
 
-        assert!((paired_t_test(&first, &second) - 0.002_833).abs() < 1e-6);
-        assert!((welch_t_test(SampleMean::new(&first), SampleMean::new(&second)) - 0.079_39).abs() < 1e-5);
+        assert!((TTest::paired(&first, &second).p_value() - 0.002_833).abs() < 1e-6);
+        assert!(
+            (TTest::welch(SampleMean::new(&first), SampleMean::new(&second)).p_value() - 0.079_39).abs()
+                < 1e-5
+        );
+
+        let [low, high] = TTest::paired(&first, &second).interval(0.05);
+        assert!((low - 0.700_114).abs() < 1e-5 && (high - 2.459_886).abs() < 1e-5, "{low} to {high}");
     }
 
     #[test]
     fn without_variance_any_difference_is_significant() {
         let [ones, twos] = [[1.0; 3], [2.0; 3]].map(|values| SampleMean::new(&values));
 
-        assert_eq!(welch_t_test(ones, ones), 1.0);
-        assert_eq!(welch_t_test(ones, twos), 0.0);
+        assert_eq!(TTest::welch(ones, ones).p_value(), 1.0);
+        assert_eq!(TTest::welch(ones, twos).p_value(), 0.0);
     }
 }

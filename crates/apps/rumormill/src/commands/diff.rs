@@ -182,7 +182,7 @@ fn compare_runs(args: &DiffArgs, min_effect: Option<f64>, registry: &Registry) -
 
     let report = comparison.report(invocation::current());
     let detail = Detail::new(args.all_metrics);
-    let layout = comparison.layout(&report.summary, detail);
+    let layout = comparison.layout(&report, detail);
     let location = match &args.out {
         Some(_) => save(args, &report, &layout)?,
         None if args.json || args.markdown => String::new(),
@@ -194,7 +194,7 @@ fn compare_runs(args: &DiffArgs, min_effect: Option<f64>, registry: &Registry) -
     if args.json {
         print_json(comparison.conclusion, &comparison.diff, &layout, &comparison.settings)?;
     } else if args.markdown {
-        output::print(&comparison.markdown(&report.summary, detail))?;
+        output::print(&comparison.markdown(&report, detail))?;
     } else {
         output::print_summary(
             &layout,

@@ -7,7 +7,7 @@ use rumormill_harness::Registry;
 use rumormill_hunt::Invariant;
 use rumormill_node::SyncStrategy;
 use rumormill_protocol::text::paragraph;
-use rumormill_report::Distribution;
+use rumormill_report::MAIN_HISTOGRAMS;
 use rumormill_scenario::{presets, topologies};
 
 use crate::{backends::programs, terminal::output};
@@ -67,7 +67,7 @@ fn possible_values<'a>(option: &Arg, registry: &'a Registry) -> Vec<&'a str> {
         "topology" => topologies().collect(),
         "faults" => rumormill_hunt::fault_kinds().iter().map(|kind| kind.name()).collect(),
         "invariants" => Invariant::DEFAULTS.map(|(name, _)| name).to_vec(),
-        "chart" => Distribution::ALL.map(Distribution::name).to_vec(),
+        "chart" => MAIN_HISTOGRAMS.map(|metric| metric.base_name).to_vec(),
         _ => Vec::new(),
     }
 }

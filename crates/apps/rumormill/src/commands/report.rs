@@ -7,8 +7,10 @@ use std::path::{Path, PathBuf};
 use anyhow::Context;
 use clap::Args;
 use rumormill_harness::Error;
-use rumormill_report::{Detail, Distribution, Export, HTML, Layout, chart::Plot, is_export, summary_files};
-use rumormill_results::{Report, Summary};
+use rumormill_report::{
+    Detail, Export, HTML, Layout, MAIN_HISTOGRAMS, chart::Plot, is_export, summary_files,
+};
+use rumormill_results::{Metric, Report, Summary};
 use rumormill_sweep::files::{RunDirectory, confined};
 
 use crate::{exit_code::SUCCESS, options::metrics, plot::save_chart, results, sweep, terminal::output};
@@ -28,8 +30,8 @@ pub(crate) const DETAILS: &str = "\
 Without --plot, `report` prints the summary and regenerates report.html, summary.md and the CSV
 files. DIR can also be a single run's subdirectory, which is only read.
 
-A plot is a 16:9 slide with the headline and conditions. Sweeps are drawn as lines, comparisons as
-bars, and a single run as its timeline.
+A plot is a 16:9 slide with the answer and the conditions. It shows the report's main charts, or the
+timeline of a single run with faults, churn, stages or a trace.
 
 --x and --y draw a trade-off plot. Each variant gets a point per combination of node.* settings, a
 line through the best ones, and a ring around the default. Other swept keys, such as network.loss,
@@ -50,7 +52,7 @@ pub(crate) struct ReportArgs {
     /// Save the main chart (.svg, .pdf or .png) instead of printing
     #[arg(long, value_name = "FILE", requires = "directory")]
     pub(crate) plot: Option<PathBuf>,
-    /// Plot title [default: the headline]
+    /// Plot title [default: the answer]
     #[arg(long, value_name = "TEXT", requires = "plot")]
     pub(crate) title: Option<String>,
     /// Plot a histogram: bandwidth, convergence or detection
@@ -61,7 +63,7 @@ pub(crate) struct ReportArgs {
         conflicts_with = "metric",
         value_parser = distribution
     )]
-    pub(crate) chart: Option<Distribution>,
+    pub(crate) chart: Option<Metric>,
     /// Metrics to plot for a comparison or sweep, such as bandwidth,detection
     #[arg(long, value_name = "NAMES", value_delimiter = ',', requires = "plot")]
     pub(crate) metric: Vec<String>,
@@ -78,8 +80,8 @@ pub(crate) struct ReportArgs {
     pub(crate) y: Option<String>,
 }
 
-fn distribution(name: &str) -> anyhow::Result<Distribution> {
-    let known = Distribution::ALL.into_iter().find(|distribution| distribution.name() == name);
+fn distribution(name: &str) -> anyhow::Result<Metric> {
+    let known = MAIN_HISTOGRAMS.into_iter().find(|metric| metric.base_name == name);
     known.context("possible values: bandwidth, convergence, detection")
 }
 
@@ -175,10 +177,12 @@ fn plot(report: &Report, file: &Path, args: &ReportArgs) -> Result<(), Error> {
     }
 
     let why = match args.chart {
-        Some(_) if report.summary.is_sweep() => {
-            "`--chart` doesn't support sweeps\nhint: pass a single run's directory, or use `--metric`"
+        Some(_) if !report.summary.shows_histograms() => {
+            "`--chart` doesn't support large sweeps\nhint: pass a single run's directory, or use `--metric`"
         }
-        Some(chart) => chart.without_samples(),
+        Some(_) => {
+            "that histogram has no samples\nhint: convergence needs writes, and detection needs a crash"
+        }
         None if args.x.is_some() => {
             "`--x` and `--y` need two valid rows with both metrics\nhint: plot a comparison or a sweep"
         }

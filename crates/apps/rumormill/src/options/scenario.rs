@@ -65,7 +65,7 @@ pub(crate) struct ScenarioOptions {
     /// For a per-writer rate, use a value such as 0.1/node or 1/min/node. Sets `workload.writes_per_second`.
     #[arg(long, value_name = "N", allow_negative_numbers = true)]
     pub(crate) rate: Option<String>,
-    /// Time between gossip rounds, such as 200ms or 250ms,1s [default: 1s]
+    /// Time between gossip rounds, such as 250ms,1s [default: 1s]
     ///
     /// Sets `node.sync_interval`.
     #[arg(long, value_name = "TIME", allow_negative_numbers = true)]
@@ -134,7 +134,7 @@ pub(crate) struct ScenarioOptions {
     /// Built-in zones or regions, such as three-zones or aws-6
     ///
     /// Includes the latencies between them. Sets `topology`.
-    #[arg(long, value_name = "NAME")]
+    #[arg(long, hide_short_help = true, value_name = "NAME")]
     pub(crate) topology: Option<String>,
     /// Random seed
     #[arg(long, hide_short_help = true, value_name = "S", allow_negative_numbers = true)]
@@ -308,7 +308,7 @@ impl ScenarioOptions {
 }
 
 /// Rejects an option whose `[node]` key none of the protocols has, and suggests those of their own keys that
-/// mention the option's name.
+/// mention the option's name, preferably those about gossip.
 fn require_node_key(builder: &ScenarioBuilder, option: &str, name: &str) -> Result<(), Error> {
     let protocols = builder.protocol_names();
     let mut declared = protocols.iter().flat_map(|protocol| builder.protocols().find(protocol));
@@ -325,6 +325,8 @@ fn require_node_key(builder: &ScenarioBuilder, option: &str, name: &str) -> Resu
     let mut own: Vec<_> = protocol.key_names().filter(is_similar).collect();
     if own.is_empty() {
         own.extend(protocol.key_names());
+    } else if own.iter().any(|name| name.contains("gossip")) {
+        own.retain(|name| name.contains("gossip"));
     }
 
     let hint = match &own[..] {

@@ -66,7 +66,7 @@ impl Dashboard {
         let clusters: Vec<_> = clusters.iter().collect();
         let mut conditions = describe_clusters(&clusters);
         // The other conditions are measured, so they only appear in the final report.
-        conditions.retain(|fact| ["cluster", "network"].contains(&fact.label.as_str()));
+        conditions.retain(|fact| ["cluster", "network", "gossip"].contains(&fact.label.as_str()));
         conditions.extend(scenario.thresholds.iter().map(|threshold| Fact::new("threshold", threshold)));
 
         let mut names = Vec::new();
@@ -113,9 +113,7 @@ impl Dashboard {
         let timeline = Timeline { tracks, thresholds: self.thresholds.clone(), is_first_seed: false };
 
         let mut header = self.header.clone();
-        header
-            .conditions
-            .push(Fact::new("progress", self.progress.message().lines().next().unwrap_or_default()));
+        self.progress.message().lines().next().unwrap_or_default().clone_into(&mut header.remark);
 
         // A search doesn't know how many steps it has left.
         let done = self.progress.position() as f64 / self.progress.length().unwrap_or(1) as f64;

@@ -15,8 +15,16 @@ const MACHINE_METRICS: [&str; 2] = ["harness-cpu", "harness-memory"];
 
 /// The description of every scenario key.
 pub(crate) static KEYS: LazyLock<Vec<Value>> = LazyLock::new(|| {
-    let output = Command::new(BINARY).args(["keys", "--json"]).output().expect("the binary runs");
-    serde_json::from_slice(&output.stdout).expect("a JSON array")
+    let keys = |options: &[&str]| -> Vec<Value> {
+        let output = Command::new(BINARY).args(["keys", "--json"]).args(options).output();
+        serde_json::from_slice(&output.expect("the binary runs").stdout).expect("a JSON array")
+    };
+
+    // Only a search covers the keys of all protocols.
+    let mut all = keys(&[]);
+    let others: Vec<_> = keys(&["node."]).into_iter().filter(|key| !all.contains(key)).collect();
+    all.extend(others);
+    all
 });
 
 /// The names in one of a key's lists: `values` that it takes, or `kinds` of faults that it applies to.

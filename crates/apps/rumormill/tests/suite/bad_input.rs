@@ -202,7 +202,7 @@ fn common_mistakes_get_a_hint() {
             ("run 100", "--nodes 100"),
             ("run central", "--protocol central"),
             ("run network.loss=5%", "--set network.loss=5%"),
-            ("run --loss 5%", "--set network.loss=VALUE"),
+            ("run --jitter 5ms", "--set network.jitter=VALUE"),
             ("run --crash 3", "kind = \"crash\""),
             ("run --watch 8080", "--watch=8080"),
             ("run --preset crash network.loss=5%", "--set KEY=VALUE"),
@@ -486,9 +486,9 @@ fn help_version_and_printed_scenarios_are_not_errors() {
 #[test]
 fn a_dry_run_rejects_an_invalid_threshold() {
     let dir = tempfile::tempdir().expect("a temporary directory");
-    fs::write(dir.path().join("p95.toml"), "thresholds = ['convergence-p95 < 1s']").expect("a writable file");
+    fs::write(dir.path().join("p75.toml"), "thresholds = ['convergence-p75 < 1s']").expect("a writable file");
 
-    let output = rumormill(dir.path(), &["run", "p95.toml", "--dry-run"]);
+    let output = rumormill(dir.path(), &["run", "p75.toml", "--dry-run"]);
     assert_eq!(output.status.code(), Some(2));
-    assert!(String::from_utf8_lossy(&output.stderr).contains("convergence-p95"), "{output:?}");
+    assert!(String::from_utf8_lossy(&output.stderr).contains("convergence-p75"), "{output:?}");
 }

@@ -69,7 +69,7 @@ fn a_central_node_receives_what_all_others_send() {
 #[test]
 fn a_run_has_the_name_of_its_strategy_or_protocol_and_shows_three_histograms() {
     let dir = tempfile::tempdir().expect("a temporary directory");
-    for (protocol, name) in [("rumormill", "delta-tree"), ("memberlist", "memberlist")] {
+    for (protocol, name) in [("rumormill", "delta"), ("memberlist", "memberlist")] {
         let (text, variant, _) = run(dir.path(), &format!("--preset crash --rate 10 --protocol {protocol}"));
         assert_eq!(variant["labels"]["variant"], name);
 

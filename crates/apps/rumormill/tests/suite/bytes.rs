@@ -19,12 +19,12 @@ const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/bytes.txt");
 /// across a partition. The last run uses foca.
 const RUNS: [&str; 8] = [
     "compare --nodes 50 --seconds 20",
-    "run --preset join --nodes 50 --seconds 5",
+    "run --preset join --nodes 50 --seconds 5 --sync delta-tree",
     "run --preset writes --nodes 50 --seconds 10 --sync rumor",
-    "run --preset writes --nodes 50 --seconds 10 --set node.election=majority --set \
+    "run --preset writes --nodes 50 --seconds 10 --sync delta-tree --set node.election=majority --set \
      workload.proposals_per_second=0.5",
     concat!(
-        "run --preset writes --nodes 20 --seconds 10 ",
+        "run --preset writes --nodes 20 --seconds 10 --sync delta-tree ",
         "--set network.loss=0.05 --set network.jitter=5ms --set network.rate=1mbit ",
         r#"--set fault=[{at="2s",kind="partition",for="5s",between=[[1,2,3],[7,8]]}]"#
     ),

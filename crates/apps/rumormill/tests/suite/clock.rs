@@ -113,7 +113,7 @@ fn each_table_report_and_chart_names_the_clock() {
 fn run_warms_up_until_the_traffic_with_writes_is_steady() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let run = |options| measure(dir.path(), &format!("run --on sim --nodes 50 {options}")).remove(0);
-    let rare = "--rate 0.05 --duration 1m --value-size 10kB";
+    let rare = "--sync delta-tree --rate 0.05 --duration 1m --value-size 10kB";
     let both = [run(rare.to_owned()), run(format!("{rare} --set phases.warm_up=2m"))];
     assert!(difference(&both, BANDWIDTH) < 0.05, "{}", difference(&both, BANDWIDTH));
 }

@@ -34,7 +34,7 @@ fn real_nodes_have_the_same_writes_and_crashes_in_all_variants() {
     let result = read_json(&out.join("delta-r1/result.json"));
     assert_eq!(
         (&result["schema_version"], &result["conditions"]["backend"], &result["seed"]),
-        (&6.into(), &"local".into(), &1.into())
+        (&7.into(), &"local".into(), &1.into())
     );
 
     let variants = results(&out);

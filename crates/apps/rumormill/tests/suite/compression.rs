@@ -7,7 +7,8 @@ use crate::support::{assert_errors, codes, measure, number};
 /// The bytes that carry writes in the second of two runs, relative to the first.
 fn ratio(options: &str) -> f64 {
     let dir = tempfile::tempdir().expect("a temporary directory");
-    let runs = measure(dir.path(), &format!("run -n 20 -d 5s --set phases.crash_round=false {options}"));
+    let line = format!("run -n 20 -d 5s --sync delta-tree --set phases.crash_round=false {options}");
+ let runs = measure(dir.path(), &line);
     let [first, second] = [0, 1].map(|run| &runs[run]["metrics"]);
 
     assert_eq!(first["state"], second["state"]);

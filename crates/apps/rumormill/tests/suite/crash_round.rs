@@ -49,7 +49,7 @@ fn the_round_covers_the_nodes_that_are_up_and_keeps_earlier_crashes() {
 
 #[test]
 fn a_cluster_that_has_not_recovered_gets_a_warning_instead() {
-    let (_, run) = run(&format!("--set fault=[{{at='1s',kind='partition',nodes=5}}] {ENABLED}"));
+    let (_, run) = run(&format!("--set fault=[{{at='1s',kind='partition',nodes=5,for='1h'}}] {ENABLED}"));
     assert!(codes(&run).contains(&"no-crash-round"), "{run}");
     assert_eq!(count(&run["metrics"]["failures"]), 0);
 }

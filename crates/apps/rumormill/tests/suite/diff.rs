@@ -278,7 +278,7 @@ fn exit_code_reflects_the_diff_outcome() {
     run(dir, "--seed 1 --set node.gossip_fanout=2", "other");
     assert_setting_differs(&diff_json(dir, "seed-1 other", 0), "node.gossip_fanout", "3", "2");
 
-    let (code, text) = diff(dir, "seed-1/delta-tree-r1 seed-2");
+    let (code, text) = diff(dir, "seed-1/delta-r1 seed-2");
     assert_eq!(code, 4, "{text}");
     assert!(text.contains("bandwidth"), "{text}");
     assert!(text.contains("--repetitions 3"), "{text}");
@@ -290,11 +290,11 @@ fn exit_code_reflects_the_diff_outcome() {
     }
     assert_setting_differs(&diff_json(dir, "even uneven", 4), "zones", "20", "21");
 
-    let result = fs::read_to_string(dir.join("seed-1/delta-tree-r1/result.json")).expect("the path exists");
+    let result = fs::read_to_string(dir.join("seed-1/delta-r1/result.json")).expect("the path exists");
     // Simulate a build with a different default for a setting that the user didn't change.
     fs::write(dir.join("default.json"), result.replace("\\ngossip_fanout = 3\\n", "\\ngossip_fanout = 5\\n"))
         .expect("written");
-    let found = diff_json(dir, "seed-1/delta-tree-r1 default.json", 0);
+    let found = diff_json(dir, "seed-1/delta-r1 default.json", 0);
     assert_setting_differs(&found, "node.gossip_fanout", "3", "5");
 
     let mut result: Value = serde_json::from_str(&result).expect("JSON");

@@ -46,7 +46,7 @@ fn each_sweep_point_chooses_shows_and_saves_its_fidelity() {
     let saved: String =
         entries.flat_map(|entry| fs::read_to_string(entry.path().join("scenario.toml"))).collect();
     for (latency, fidelity) in [("1 ms", "message"), ("40 ms", "quic")] {
-        assert!(text.contains(&format!("delta-tree {latency} {fidelity}")), "{text}");
+        assert!(text.contains(&format!("{latency} {fidelity}")), "{text}");
         assert!(saved.contains(&format!("fidelity = \"{fidelity}\"")), "{saved}");
     }
 

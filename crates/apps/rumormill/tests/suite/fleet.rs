@@ -278,7 +278,7 @@ fn hanging_kubectl_times_out() {
 #[test]
 fn a_dry_run_prints_each_pod() {
     let dir = tempfile::tempdir().expect("a temporary directory");
-    let arguments = "run --preset idle --on fleet --engine kubernetes --agents 4 --pod-cpu 500m --dry-run";
+    let arguments = "run --preset idle --on fleet --engine kubernetes --agents 4 --pod-cpu 500m --dry-run -v";
     let output =
         command(dir.path(), &arguments.split(' ').collect::<Vec<_>>()).output().expect("the binary runs");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));

@@ -54,7 +54,7 @@ fn round_robin_writes_are_evenly_spaced() {
     let scenario = "cluster = { nodes = 2, keys_per_node = 1000 }\nnetwork.rate = '1mbit'\n\
                     workload = { write_bytes = 10000, writers = 1, round_robin = true }";
     for rate in ["10", "7.5"] {
-        simulate(dir.path(), scenario, &format!("--rate {rate} --threshold convergence-p90<100ms"));
+        simulate(dir.path(), scenario, &format!("--sync delta-tree --rate {rate} --threshold convergence-p90<100ms"));
     }
 }
 
@@ -75,7 +75,7 @@ fn a_fanout_above_the_number_of_neighbors_is_rejected() {
 fn host_ranges_are_expanded_and_other_brackets_are_rejected() {
     let dir = dir();
     let commands =
-        normalized_stdout(&mut command(dir.path(), "run --hosts node[01-04,07],[::1] --dry-run"), 0);
+        normalized_stdout(&mut command(dir.path(), "run --hosts node[01-04,07],[::1] --dry-run -v"), 0);
     let hosts: Vec<_> = commands.split(" -- ").skip(1).filter_map(|rest| rest.split(' ').next()).collect();
     assert_eq!(hosts, ["node01", "node02", "node03", "node04", "node07", "::1"]);
 

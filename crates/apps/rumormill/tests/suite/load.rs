@@ -362,7 +362,7 @@ fn stages_report_rates_and_spike_recovery_time() {
         .join(",");
     let cluster =
         "--on sim -n 2 --writers 1 --rate 2 --value-size 1kB --values random --set network.rate=200kbit";
-    let command = format!("run {cluster} --set cluster.keys_per_node=400 --set stage=[{stages}]");
+    let command = format!("run {cluster} --sync delta-tree --set cluster.keys_per_node=400 --set stage=[{stages}]");
     let variant = &measure(dir().path(), &command)[0];
 
     let spike = &variant["details"]["stages"][1];
@@ -456,7 +456,7 @@ fn an_interruption_keeps_the_finished_steps_of_real_nodes() {
     lines.for_each(drop);
     assert_eq!(test.wait().expect("it has started").code(), Some(3));
 
-    assert_eq!(summary(&dir.path().join("out"))["load"][0]["status"], "INVALID");
+    assert_eq!(summary(&dir.path().join("out"))["load"][0]["status"], "STOPPED");
     assert_eq!(steps(dir.path())[0]["metrics"]["offered"], 10.0);
 }
 

@@ -62,8 +62,8 @@ fn compare_adds_strategies_unless_the_user_chose_what_to_compare() {
     assert_eq!(strategies("", "--on sim --nodes 5,10"), Some(4));
     let complete = printed("", "run").to_string();
     assert_eq!(strategies(&complete, ""), Some(4));
-    assert_eq!(strategies("node.sync = 'delta'", ""), None);
-    for options in ["--sync delta-tree", "--protocol rumormill", "--library true", "--on sim,local"] {
+    assert_eq!(strategies("node.sync = 'full'", ""), None);
+    for options in ["--sync delta", "--protocol rumormill", "--library true", "--on sim,local"] {
         assert_eq!(strategies("", options), None, "{options}");
     }
 }
@@ -76,7 +76,7 @@ fn a_file_changes_only_the_keys_that_it_names() {
 
     let fixed = printed("write = [{ at = '1s' }]", "run file.toml");
     assert_eq!(fixed["workload"]["writes_per_second"].as_float(), Some(0.0));
-    assert_eq!(fixed["phases"]["crash_round"].as_integer(), Some(1));
+    assert_eq!(fixed["phases"]["crash_round"].as_bool(), Some(true));
 }
 
 #[test]
@@ -85,7 +85,7 @@ fn a_sweep_needs_a_case_that_reads_its_key() {
     let dry_run = |arguments: &str| output(dir.path(), &format!("{arguments} --on sim --dry-run"));
 
     for (arguments, hint) in [
-        ("run --set node.sync_interval=250ms,1s", "full, digest, delta, delta-push, merkle and iblt"),
+        ("run --sync delta-tree --interval 250ms,1s", "full, digest, delta, delta-push, merkle and iblt"),
         ("load --sync delta --set node.children=2,4", "--sync delta-tree"),
         ("run --set network.loss_burst=1,4", "keys network.loss_burst"),
         ("run --protocol foca --state-size 1kB,2kB", "keys cluster.state_bytes"),

@@ -77,7 +77,7 @@ workload = {{ writes_per_second = 5.0 }}
 phases = {{ measure = "60s" }}
 "#
         );
-        let metrics = &results(&text, &[], 1..2)[0]["metrics"];
+        let metrics = &results(&text, &["--sync=delta-tree"], 1..2)[0]["metrics"];
         assert_eq!(metrics["undelivered"], 0.0);
         micros(&metrics["delivery-max"])
     };

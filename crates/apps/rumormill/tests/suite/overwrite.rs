@@ -94,7 +94,7 @@ fn a_result_survives_if_its_report_cannot_be_written() {
     assert_eq!(end(run, Signal::INT), Some(5));
     assert_eq!(results(&out).len(), 1);
     assert!(out.join("summary.md").exists(), "the other files are written");
-    assert!(out.join("delta-tree-r1/series.csv").exists(), "the other files are written");
+    assert!(out.join("delta-r1/series.csv").exists(), "the other files are written");
 }
 
 /// The names and contents of all files in a directory.
@@ -136,9 +136,9 @@ fn user_files_are_never_replaced() {
     }
 
     // The user's file is in a directory that only a second repetition would use.
-    for file in ["delta-tree-r2/result.json", "delta-tree-r2/series.csv"] {
+    for file in ["delta-r2/result.json", "delta-r2/series.csv"] {
         assert_succeeds(dir, SHORT);
-        fs::create_dir(out.join("delta-tree-r2")).expect("writable");
+        fs::create_dir(out.join("delta-r2")).expect("writable");
         fs::write(out.join(file), "mine").expect("writable");
         fs::write(out.join("notes"), "mine").expect("writable");
         assert_rejected(dir, &format!("{SHORT} --repetitions 2 --overwrite"), file);

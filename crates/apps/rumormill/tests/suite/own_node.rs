@@ -5,7 +5,7 @@ use serde_json::Value;
 use crate::support::{count, micros, run};
 
 fn measure(scenario: &str) -> Value {
-    run(tempfile::tempdir().expect("a temporary directory").path(), scenario, &[])
+    run(tempfile::tempdir().expect("a temporary directory").path(), scenario, &["--sync=delta-tree"])
 }
 
 fn mean_bandwidth(variant: &Value) -> f64 {

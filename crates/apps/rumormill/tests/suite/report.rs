@@ -123,11 +123,11 @@ fn strings_in_an_untrusted_result_cannot_control_the_terminal() {
 
     for command in [
         "report new",
-        "report new/delta-tree-r1",
+        "report new/delta-r1",
         "diff old new",
         "diff old new --json",
         "diff old new --markdown",
-        "diff old/delta-tree-r1 new/delta-tree-r1",
+        "diff old/delta-r1 new/delta-r1",
     ] {
         let (_, printed) = rumormill(dir, &command.split(' ').collect::<Vec<_>>());
         assert!(printed.contains("title"), "{command}: {printed:?}");

@@ -263,7 +263,7 @@ fn the_summary_records_its_origin_but_no_outside_paths() {
         summary["command"],
         format!("rumormill run {TINY} .../mine.toml --values .../values.txt --out .../out")
     );
-    assert_eq!(summary["schema_version"], 4);
+    assert_eq!(summary["schema_version"], 5);
     assert!(humantime::parse_rfc3339(summary["started_at"].as_str().expect("text")).is_ok());
     assert!(run(&dir, "--version", 0).split_whitespace().any(|word| summary["version"] == word));
     assert!(summary["machine"]["cores"].as_u64() >= Some(1));

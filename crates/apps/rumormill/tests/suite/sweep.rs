@@ -90,7 +90,7 @@ fn each_row_has_its_own_results_and_repetitions_alternate() {
     let single = output(dir, "run --preset idle --nodes 10 --seconds 2 --on sim --out out --overwrite");
     assert_eq!(single.status.code(), Some(0), "{}", String::from_utf8_lossy(&single.stderr));
     let there = |name: &str| dir.join("out").join(name).exists();
-    assert!(there("delta-tree-r1/result.json"), "other files remain");
+    assert!(there("delta-r1/result.json"), "other files remain");
     assert!(there(&format!("{noted}/notes")), "other files remain");
     let left = ["histograms/rumor-nodes=10.hlog", &whole, &format!("{noted}/result.json")];
     assert!(!left.into_iter().any(there), "nothing of the sweep is left");
@@ -188,7 +188,7 @@ fn resuming_measures_only_what_an_extension_adds() {
     let whole = "--nodes 4,6 --sync delta,delta-tree --repetitions 4";
 
     assert_eq!(resume(dir.path(), "--nodes 6"), 3);
-    assert_eq!(resume(dir.path(), "--nodes 4,6 --threshold convergence<1s"), 3);
+    assert_eq!(resume(dir.path(), "--nodes 4,6 --threshold convergence<9s"), 3);
     assert_eq!(resume(dir.path(), whole), 10);
     assert_eq!(resume(fresh.path(), whole), 16);
 
@@ -229,7 +229,7 @@ fn a_run_with_a_missing_or_truncated_file_is_measured_again() {
     assert_eq!(resume(dir, "--nodes 4"), 3);
 
     for name in ["result.json", "series.csv", "histograms.hlog"] {
-        let [first, second] = ["r1", "r2"].map(|run| dir.join(format!("out/delta-tree-{run}/{name}")));
+        let [first, second] = ["r1", "r2"].map(|run| dir.join(format!("out/delta-{run}/{name}")));
         fs::remove_file(first).expect("it exists");
         let content = fs::read(&second).expect("it exists");
         fs::write(second, &content[..content.len() / 2]).expect("writable");
@@ -243,7 +243,7 @@ fn resume_sets_unreadable_results_aside() {
     let dir = dir.path();
     assert_eq!(resume(dir, "--nodes 4"), 3);
 
-    let results = [("delta-tree-r1", r#"{"schema_version": 3}"#), ("delta-tree-r2", "{")];
+    let results = [("delta-r1", r#"{"schema_version": 3}"#), ("delta-r2", "{")];
     for (run, content) in results {
         fs::write(dir.join(format!("out/{run}/result.json")), content).expect("writable");
     }

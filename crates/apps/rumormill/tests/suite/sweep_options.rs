@@ -67,7 +67,7 @@ fn bandwidth_grows_as_theory_predicts() {
 fn the_summary_has_base_units_and_the_saved_scenario_repeats_it() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let dir = dir.path();
-    sweep(dir, "run -n 2 --set network.latency=20ms,50ms --values random --value-size 100B,1kB", 0);
+    sweep(dir, "run -n 2 --sync delta-tree --latency 20ms,50ms --values random --value-size 100B,1kB", 0);
     assert_eq!(column(dir, "cluster.value_bytes"), [100.0, 100.0, 1_000.0, 1_000.0]);
     assert_eq!(column(dir, "network.latency"), [0.02, 0.05, 0.02, 0.05]);
     assert!(
@@ -212,7 +212,7 @@ fn common_mistakes_get_a_hint() {
             ("hunt --nodes 10,20", "compare"),
             ("compare full delta", "--sync full,delta"),
             ("run --set network.latency=0,20", "20ms"),
-            ("run --threshold convergence-p95<=1s", "convergence-p99"),
+            ("run --threshold convergence-p98<=1s", "convergence-p99"),
         ],
     );
 }

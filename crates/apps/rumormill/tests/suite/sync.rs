@@ -198,7 +198,7 @@ fn a_comparison_reports_only_settings_that_affect_no_row() {
     for setting in ["node.fanout = 2", "group = [{ nodes = 2, node.fanout = 2 }]"] {
         assert!(!is_reported(setting, "--sync full,delta-tree"), "{setting}");
         assert!(is_reported(setting, "--sync rumor,delta-tree"), "{setting}");
-        assert!(is_reported(setting, "--protocol rumormill,central"), "{setting}");
+        assert!(is_reported(setting, "--protocol rumormill,central --sync delta-tree"), "{setting}");
     }
 }
 

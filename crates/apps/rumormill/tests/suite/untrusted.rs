@@ -27,30 +27,30 @@ fn an_untrusted_result_cannot_reach_files_outside_its_directory() {
     "#]].assert_eq(&printed("run untrusted/other.toml").1);
 
     let recipe = format!("start = 'touch \"{}\"'\nready = 'up'", path("ran").display());
-    for name in ["untrusted/other.toml", "untrusted/delta-tree-r1/x.toml"] {
+    for name in ["untrusted/other.toml", "untrusted/delta-r1/x.toml"] {
         fs::write(path(name), &recipe).expect("writable");
         assert!(!printed(&format!("run {name} --dry-run")).0);
         assert!(!path("ran").exists());
     }
 
     assert!(printed("run --on sim -n 5 -d 2s --repetitions 2 --out twice").0);
-    fs::rename(path("twice/delta-tree-r2"), path("mine")).expect("it was saved");
-    symlink(path("mine"), path("twice/delta-tree-r2")).expect("writable");
+    fs::rename(path("twice/delta-r2"), path("mine")).expect("it was saved");
+    symlink(path("mine"), path("twice/delta-r2")).expect("writable");
     printed("run --on sim -n 5 -d 2s --out twice --overwrite");
     assert!(path("mine/histograms.hlog").exists());
 
     for (name, line) in [
         ("report.html", "report untrusted"),
-        ("delta-tree-r1/series.csv", "report untrusted"),
+        ("delta-r1/series.csv", "report untrusted"),
         ("scenario.toml", "run untrusted/scenario.toml"),
-        ("delta-tree-r1/result.json", "diff untrusted untrusted"),
+        ("delta-r1/result.json", "diff untrusted untrusted"),
         ("summary.json", "report untrusted"),
     ] {
         fs::remove_file(path("untrusted").join(name)).expect("it was saved");
         symlink(path("private.json"), path("untrusted").join(name)).expect("writable");
         let (has_succeeded, text) = printed(line);
         assert!(!has_succeeded, "{name}: {text}");
-        assert!(text.contains(name.trim_start_matches("delta-tree-r1/")), "{name}: {text}");
+        assert!(text.contains(name.trim_start_matches("delta-r1/")), "{name}: {text}");
         assert!(!text.contains("SECRET"), "{name}: {text}");
     }
     assert_eq!(fs::read_to_string(path("private.json")).expect("the file is preserved"), secret);

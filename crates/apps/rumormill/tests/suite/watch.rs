@@ -94,7 +94,7 @@ fn the_server_has_metrics_and_rejects_other_hosts() {
     assert_eq!(page.request("/none.js", &page.address).0, "404");
     assert_eq!(page.request("/update", "example.com").0, "403");
 
-    while !page.get("/metrics").contains(r#"rumormill_nodes_up{scenario="writes",variant="delta-tree"} 5"#) {
+    while !page.get("/metrics").contains(r#"rumormill_nodes_up{scenario="writes",variant="delta"} 5"#) {
         thread::sleep(Duration::from_millis(50));
     }
 }

@@ -25,7 +25,7 @@ fn measure(settings: &[&str]) -> Run {
 
 #[test]
 fn a_cluster_without_limits_delivers_each_write_to_all_other_nodes() {
-    for protocol in ["protocol=all-to-all", "protocol=rumormill"] {
+    for protocol in ["protocol=all-to-all", "node.sync=delta-tree"] {
         let throughput = measure(&[protocol, "workload.writes_per_second=50"]);
         assert_eq!(
             (throughput.metrics.or_zero(metric::OFFERED), throughput.samples(metric::DELIVERY).observed),

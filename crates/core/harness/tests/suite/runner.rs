@@ -208,11 +208,7 @@ fn a_cluster_that_does_not_boot_gives_an_invalid_result() {
     let variant = run_with(&scenario("warm", ""), cluster, &mut Seen::default());
     assert_eq!(variant.verdict.status, VerdictStatus::Invalid);
     assert_eq!(variant.verdict.warnings[0].code, "short-warm-up");
-    assert!(
-        (60.0..61.0).contains(&variant.metrics.or_zero(metric::BOOT)),
-        "{}",
-        variant.metrics.or_zero(metric::BOOT)
-    );
+    assert!(variant.metrics.or_zero(metric::BOOT) < 1.0, "the nodes know each other, and only lack a connection");
 }
 
 #[test]
@@ -410,7 +406,7 @@ fn an_interrupted_run_ends_immediately_and_keeps_its_data() {
         assert_eq!(seen.phases.last(), Some(&phase));
         let since = seen.interrupted.get().expect("it was interrupted");
         assert!(clock.get() - since <= Duration::from_millis(200), "{phase}: {:?}", clock.get() - since);
-        assert_eq!(variant.verdict.status, VerdictStatus::Invalid);
+        assert_eq!(variant.verdict.status, VerdictStatus::Stopped);
         assert_eq!(variant.verdict.warnings[0].code, "interrupted");
         assert_eq!(variant.metrics.count(metric::UNDELIVERED), 0);
         assert!(variant.details.anomalies.iter().all(|anomaly| anomaly.kind != AnomalyKind::MissingWrite));
@@ -435,7 +431,7 @@ fn an_interrupted_run_drains_its_writes_without_diluting_the_rates() {
     scenario.workload.writes_per_second = 200.0;
     let mut seen = Seen { interrupt: Some((Phase::Measure, 3)), ..Seen::default() };
     let variant = run_with(&scenario, FakeCluster::new(10), &mut seen);
-    assert_eq!(variant.verdict.status, VerdictStatus::Invalid);
+    assert_eq!(variant.verdict.status, VerdictStatus::Stopped);
     assert_eq!(variant.metrics.count(metric::UNDELIVERED), 0);
 
     assert_eq!(variant.samples(metric::DELIVERY).observed, 9 * variant.metrics.count(metric::WRITES));
@@ -459,7 +455,7 @@ fn a_slow_simulation_can_be_interrupted_quickly() {
     let clock = cluster.clock.clone();
     let end = Time::ZERO + Duration::from_millis(30);
     let variant = record(&scenario("warm", ""), cluster, &mut Until(clock.clone(), end));
-    assert_eq!(variant.verdict.status, VerdictStatus::Invalid);
+    assert_eq!(variant.verdict.status, VerdictStatus::Stopped);
     assert!(clock.get() - end <= Duration::from_millis(20), "{:?}", clock.get());
 }
 
@@ -469,7 +465,7 @@ fn an_interruption_before_the_start_prevents_all_actions() {
     let action_count = cluster.action_count.clone();
     let seen = &mut Seen { interrupted: Cell::new(Some(Time::ZERO)), ..Seen::default() };
     let variant = run_with(&scenario("join", ""), cluster, seen);
-    assert_eq!((action_count.get(), variant.verdict.status), (0, VerdictStatus::Invalid));
+    assert_eq!((action_count.get(), variant.verdict.status), (0, VerdictStatus::Stopped));
 }
 
 #[test]

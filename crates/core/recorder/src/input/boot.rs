@@ -10,7 +10,7 @@ pub struct BootResult {
     pub has_joined: bool,
     /// Nodes that knew all members and had their connections at the end.
     pub nodes_up: u64,
-    /// Time from the first command until all nodes were up, or until the boot timed out.
+    /// Time from the first command until all nodes knew each other, or until the boot timed out.
     pub seconds: f64,
     /// The mean bytes that a node sent.
     pub wire_bytes_per_node: f64,

@@ -1,48 +1,27 @@
-//! Color assignment. Protocols and the two sides of a diff have fixed colors, and other names take the free
-//! ones in order.
+//! Assigns colors, which are the indexes of the classes `s0`, `s1` and so on.
+
+use rumormill_results::format::distinct;
 
 use super::VARIANTS_MAX;
 
-/// The variant names that own each color. Names that share a color never appear in the same chart.
-const OWNERS: [&[&str]; VARIANTS_MAX] = [
-    &["rumormill", "new"],
-    &["memberlist"],
-    &["foca"],
-    &["js-libp2p"],
-    &["chitchat"],
-    &["cassandra"],
-    &["all-to-all"],
-    &["central", "old"],
-    &[],
-    &[],
-    &["nomad"],
-    &[],
-    &[],
-    &["iroh", "iroh-gossip"],
-    &[],
-    &["serf"],
-];
+/// The owners of the first colors, which nothing else uses.
+const STRATEGIES: [&str; 8] =
+    ["delta", "full", "digest", "delta-tree", "delta-push", "rumor", "merkle", "iblt"];
 
-/// The color index reserved for `name`, if any.
-fn own_color(name: &str) -> Option<usize> {
-    OWNERS.iter().position(|owners| owners.contains(&name))
-}
+/// The entries of the league, which have first choice of the next colors so that its charts agree.
+const PROTOCOLS: [&str; 7] =
+    ["rumormill", "memberlist", "foca", "serf", "chitchat", "iroh-gossip", "js-libp2p"];
 
-/// Assigns a color index to each name. Up to [`VARIANTS_MAX`] names get distinct colors.
+/// The color of each name. Up to [`VARIANTS_MAX`] different names get different colors.
 pub(crate) fn colors<'a>(names: impl IntoIterator<Item = &'a str>) -> Vec<usize> {
     let names: Vec<_> = names.into_iter().collect();
-    let mut order: Vec<_> = (0..names.len()).collect();
-    order.sort_by_key(|&at| own_color(names[at]).is_none());
+    let own_color = |name: &&str| STRATEGIES.iter().chain(&PROTOCOLS).position(|owner| owner == name);
+    let others = distinct(names.iter().filter(|name| own_color(name).is_none()));
 
-    let mut colors = vec![None; names.len()];
-    for at in order {
-        let name = names[at];
-        let wanted = own_color(name).unwrap_or(0);
-        colors[at] = (wanted..wanted + VARIANTS_MAX)
-            .map(|color| color % VARIANTS_MAX)
-            .find(|color| !colors.contains(&Some(*color)));
-    }
-    colors.into_iter().map(Option::unwrap_or_default).collect()
+    let mut free: Vec<_> = (STRATEGIES.len()..).take(VARIANTS_MAX).collect();
+    free.retain(|&color| names.iter().all(|name| own_color(name) != Some(color)));
+    let free_color = |name| free[others.iter().position(|other| *other == name).unwrap_or(0) % free.len()];
+    names.iter().map(|name| own_color(name).unwrap_or_else(|| free_color(name))).collect()
 }
 
 /// The CSS class of a color.

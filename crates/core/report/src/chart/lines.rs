@@ -1,315 +1,291 @@
-//! Line charts with error bars, thresholds and a label at the end of each line.
+//! Charts with two axes: lines, labeled marks with error bars, and guides such as thresholds.
 
-use rumormill_protocol::Unit;
-use rumormill_results::{Parameter, Value, format::short_number};
+use rumormill_results::{Metric, Summary, Value, format::distinct};
 
 use super::{
-    Chart, Drawing, Size, TICKS, VARIANTS_MAX, color, colors,
-    frame::{Axis, Frame, in_unit},
-    group_by,
-    rows::BOLD,
-    scale::Scale,
-    svg::{Anchor, Svg, text_width},
+    Chart, Drawing, Size,
+    axis::Axis,
+    color,
+    svg::{Anchor, BOLD, Position, Svg, text_width},
 };
 
-/// The max/min ratio at which an axis becomes logarithmic.
-const LOG_SCALE_RATIO: f64 = 20.0;
+/// Space for the title of the vertical axis.
+const TOP_MARGIN: f64 = 24.0;
+/// Space for the labels and the title of the horizontal axis.
+const BOTTOM_MARGIN: f64 = 38.0;
+const RIGHT_MARGIN: f64 = 12.0;
+/// The names of the lines move to a legend if they need more than this fraction of the width.
+const NAME_FRACTION_MAX: f64 = 0.3;
+const LABEL_HEIGHT: f64 = 14.0;
+const RING_RADIUS: f64 = 8.5;
+/// The length of the arrow that marks a lower bound.
+const ARROW_LENGTH: f64 = 18.0;
 
-/// Line labels move to a legend if they need more than this fraction of the width.
-const LABEL_FRACTION_MAX: f64 = 0.36;
-const LABEL_HEIGHT: f64 = 15.0;
-
-/// Length of the arrow that marks a lower bound.
-const ARROW_LENGTH: f64 = 12.0;
-/// Distance of an arrow from its mark.
-const ARROW_GAP: f64 = 7.0;
-/// Minimum vertical spacing between labeled arrows, so that labels don't overlap markers.
-const ARROW_DISTANCE_MIN: f64 = 38.0;
-
-/// With at most this many x values, each gets its own tick.
-const TICKS_MAX: usize = 8;
-
-/// One data series.
+/// All values are in the units of the axes.
 #[derive(Clone, Debug)]
-pub struct Line {
-    /// The variant, with the values of other parameters.
-    pub name: String,
-    /// The points, from left to right.
-    pub points: Vec<DataPoint>,
+pub(super) struct LineChart {
+    /// Everything but the drawing and the legend.
+    pub(super) chart: Chart,
+    pub(super) x: Axis,
+    pub(super) y: Axis,
+    pub(super) lines: Vec<Line>,
+    pub(super) guides: Vec<Guide>,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Line {
+    /// Empty if the labels of its marks say enough.
+    pub(super) name: String,
+    pub(super) color: usize,
+    /// The CSS class of the path.
+    pub(super) style: &'static str,
+    pub(super) path: Vec<(f64, f64)>,
+    pub(super) marks: Vec<Mark>,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Mark {
+    pub(super) x: Value,
+    pub(super) y: Value,
+    pub(super) tooltip: String,
+    /// Shown next to the mark if there is room.
+    pub(super) label: String,
+    pub(super) has_failed: bool,
+    pub(super) is_faded: bool,
+    pub(super) has_ring: bool,
+}
+
+/// A straight line or, with the class `fault-time`, a shaded area. Infinite coordinates end at the plot's edge.
+#[derive(Clone, Debug)]
+pub(super) struct Guide {
+    pub(super) class: &'static str,
+    pub(super) from: (f64, f64),
+    pub(super) to: (f64, f64),
+    /// Shown near `to`.
+    pub(super) label: String,
 }
 
 impl Line {
-    /// Groups marks into lines by name.
-    pub fn group(marks: impl IntoIterator<Item = (String, DataPoint)>) -> Vec<Self> {
-        let mut lines = Vec::new();
-        for (name, marks) in group_by(marks, |(name, _)| name.clone()) {
-            let mut points: Vec<_> = marks.into_iter().map(|(_, mark)| mark).collect();
-            points.sort_by(|left, right| left.x.total_cmp(&right.x));
-            lines.push(Self { name, points });
+    /// Connects the marks that aren't faded, from left to right.
+    pub(super) fn through(name: String, color: usize, mut marks: Vec<Mark>) -> Self {
+        marks.sort_by(|left, right| left.x.number.total_cmp(&right.x.number));
+        let path = marks.iter().filter(|mark| !mark.is_faded).map(|mark| (mark.x.number, mark.y.number));
+        Self { name, color, style: "solid", path: path.collect(), marks }
+    }
+}
+
+impl Mark {
+    /// A value of `metric`, which the tooltip attributes to `name`.
+    pub(super) fn new(name: &str, x: impl Into<Value>, metric: Metric, y: Value) -> Self {
+        let shown = y.show(metric.unit);
+        let tooltip = format!("{name}: {shown}");
+        Self {
+            x: x.into(),
+            y,
+            tooltip,
+            label: if y.is_lower_bound { shown } else { String::new() },
+            ..Self::default()
         }
-        lines
     }
 }
 
-/// One point of a line.
-#[derive(Clone, Debug)]
-pub struct DataPoint {
-    x: f64,
-    value: Value,
-    /// The ends of the error bar.
-    pub range: [f64; 2],
-    /// Whether the point failed a threshold, which makes the mark hollow.
-    pub has_failed: bool,
-    /// SVG attributes that name the source of the value.
-    pub(super) attributes: String,
-}
-
-impl DataPoint {
-    /// A point whose error bar is the standard deviation of its value.
-    pub fn new(x: f64, value: Value) -> Self {
-        Self { x, value, range: value.range(), has_failed: false, attributes: String::new() }
+impl Guide {
+    /// A horizontal line for each threshold on a metric.
+    pub(super) fn thresholds(summary: &Summary, metric: Metric) -> Vec<Self> {
+        let thresholds =
+            summary.parsed_thresholds().into_iter().filter(|threshold| threshold.metric() == metric);
+        let guides = thresholds.filter_map(|threshold| {
+            let y = threshold.value()?;
+            Some(Self {
+                class: "fault",
+                from: (f64::MIN, y),
+                to: (f64::MAX, y),
+                label: threshold.to_string(),
+            })
+        });
+        guides.collect()
     }
 }
 
-/// A metric over a horizontal axis. All values have the unit of the metric.
-#[derive(Clone, Debug)]
-pub struct LineChart {
-    /// Identifies the chart in its `data-chart` attribute.
-    pub kind: &'static str,
-    /// The heading.
-    pub title: String,
-    /// Notes that explain the markers.
-    pub captions: Vec<String>,
-    /// The unit of the metric.
-    pub unit: Unit,
-    /// The data series. Only the first 16 are drawn.
-    pub lines: Vec<Line>,
-    /// Thin secondary lines, each in the color of the line at the same index.
-    pub secondary_lines: Vec<Line>,
-    /// The value and the text of each threshold.
-    pub thresholds: Vec<(f64, String)>,
-    /// Extra values that the y-axis must include.
-    pub y_axis_includes: Vec<f64>,
-    /// The name of the horizontal axis.
-    pub x_name: String,
-    /// The scale of the horizontal axis.
-    pub x_scale: Scale,
-    /// The positions and labels on the horizontal axis.
-    pub x_ticks: Vec<(f64, String)>,
+/// The plot area of a chart that is being drawn.
+struct Frame<'a> {
+    svg: Svg,
+    chart: &'a LineChart,
+    left: f64,
+    right: f64,
+    bottom: f64,
+    /// The center and half the width of everything that a label must avoid.
+    taken: Vec<(Position, f64)>,
 }
 
 impl LineChart {
-    /// A chart whose horizontal axis has plain numbers.
-    pub fn new(x_name: &str, title: String, unit: Unit, lines: Vec<Line>) -> Self {
-        let positions = lines.iter().flat_map(|line| &line.points).map(|point| point.x);
-        let x_scale = Scale::fitting(
-            positions.clone().fold(f64::INFINITY, f64::min),
-            positions.fold(0.0, f64::max),
-            10.0 * LOG_SCALE_RATIO,
-        );
-
-        Self {
-            kind: "lines",
-            title,
-            captions: Vec::new(),
-            unit,
-            lines,
-            secondary_lines: Vec::new(),
-            thresholds: Vec::new(),
-            y_axis_includes: Vec::new(),
-            x_name: x_name.to_owned(),
-            x_scale,
-            x_ticks: x_scale.ticks(TICKS + 2).into_iter().map(|tick| (tick, short_number(tick))).collect(),
-        }
+    /// Converts to a [`Drawing`], which yields nothing if there are no marks above zero.
+    pub(super) fn drawing<'a>(self) -> Drawing<'a> {
+        Box::new(move |size| self.marks().any(|mark| mark.y.number > 0.0).then(|| self.draw(size)))
     }
 
-    /// A chart over the values of a parameter, which must be numbers.
-    pub fn over(parameter: &Parameter, title: String, unit: Unit, lines: Vec<Line>) -> Self {
-        let positions: Vec<_> = parameter.values.iter().filter_map(|value| parameter.number(value)).collect();
-        let x_scale = Scale::through(&positions, parameter.is_size());
-        let ticks = if positions.len() > TICKS_MAX { x_scale.ticks(TICKS) } else { positions };
-        Self {
-            x_scale,
-            x_ticks: ticks.into_iter().map(|tick| (tick, parameter.label_at(tick))).collect(),
-            ..Self::new(&parameter.title(), title, unit, lines)
-        }
+    fn marks(&self) -> impl Iterator<Item = &Mark> {
+        self.lines.iter().flat_map(|line| &line.marks)
     }
 
-    /// Converts to a [`Drawing`], which yields nothing if all values are 0 or no line has two points.
-    pub fn drawing<'a>(self) -> Drawing<'a> {
-        Box::new(move |size| self.draw(size))
-    }
-
-    /// The means and the tops of their error bars, capped at twice the mean.
-    pub(super) fn values(&self) -> impl Iterator<Item = f64> + Clone {
-        let points =
-            self.lines.iter().take(VARIANTS_MAX).chain(&self.secondary_lines).flat_map(|line| &line.points);
-        points.flat_map(|point| [point.value.number, point.range[1].min(2.0 * point.value.number)])
-    }
-
-    fn has_bounds(&self) -> bool {
-        self.lines.iter().flat_map(|line| &line.points).any(|point| point.value.is_lower_bound)
-    }
-
-    fn y_axis(&self) -> Axis<'static> {
-        let (factor, label) = in_unit(self.unit);
-        let thresholds = self.thresholds.iter().map(|(value, _)| *value);
-        let values = self
-            .values()
-            .chain(self.y_axis_includes.iter().copied())
-            .chain(thresholds)
-            .map(|value| value * factor);
-        let scale = Scale::fitting(
-            0.8 * values.clone().fold(f64::INFINITY, f64::min),
-            values.fold(0.0, f64::max),
-            LOG_SCALE_RATIO,
-        );
-
-        let name = if matches!(scale, Scale::Log(..)) { "log scale" } else { "" };
-        Axis { scale: if self.has_bounds() { scale.with_room_above() } else { scale }, label, name }
-    }
-
-    fn draw(&self, size: Size) -> Option<Chart> {
-        if self.values().all(|value| value <= 0.0) || self.lines.iter().all(|line| line.points.len() < 2) {
-            return None;
+    fn draw(&self, size: Size) -> Chart {
+        let mut chart = self.chart.clone();
+        let named = self.lines.iter().filter(|line| !line.name.is_empty());
+        chart.legend = distinct(named.map(|line| (line.color, line.name.clone())));
+        if chart.legend.len() == 1 {
+            chart.legend.clear();
         }
 
-        let (factor, _) = in_unit(self.unit);
-        let lines: Vec<_> = self
-            .lines
-            .iter()
-            .take(VARIANTS_MAX)
-            .zip(colors(self.lines.iter().map(|line| line.name.as_str())))
-            .collect();
-
-        let label_width =
-            lines.iter().map(|(line, _)| text_width(&line.name) * BOLD + 12.0).fold(0.0, f64::max);
-        let has_labels = label_width <= LABEL_FRACTION_MAX * size.width
-            && LABEL_HEIGHT * (lines.len() + 5) as f64 <= size.height;
-
-        let x = Axis { scale: self.x_scale, label: short_number, name: &self.x_name };
-        let mut frame = Frame::with_ticks(
-            &x,
-            &self.y_axis(),
-            self.x_ticks.clone(),
-            size,
-            if has_labels { label_width } else { 0.0 },
-        );
-
-        for (value, _) in &self.thresholds {
-            frame.horizontal("limit", value * factor);
+        // Lines that reach the right edge can be named there.
+        let name_width =
+            chart.legend.iter().map(|(_, name)| text_width(name) * BOLD + 8.0).fold(0.0, f64::max);
+        let has_names = chart.kind == "lines"
+            && (1.0..NAME_FRACTION_MAX * size.width).contains(&name_width)
+            && LABEL_HEIGHT * (self.lines.len() + 5) as f64 <= size.height;
+        let mut frame = Frame::new(self, size, if has_names { name_width } else { RIGHT_MARGIN });
+        if has_names {
+            frame.name_lines();
+            chart.legend.clear();
         }
-        for (line, (_, number)) in self.secondary_lines.iter().zip(&lines) {
-            frame.path(
-                &format!("range {}", color(*number)),
-                line.points.iter().map(|point| (point.x, point.value.number * factor)),
-            );
+        frame.draw_data();
+
+        if self.marks().any(|mark| mark.has_failed) {
+            chart.captions.push("A hollow mark failed.".to_owned());
         }
-
-        let bounds =
-            lines.iter().flat_map(|(line, number)| self.draw_line(&mut frame, line, *number)).collect();
-        add_bounds(&mut frame.svg, bounds);
-
-        let mut legend = Vec::new();
-        if has_labels {
-            add_labels(&mut frame, &lines, factor);
-        } else {
-            legend.extend(lines.iter().map(|(line, number)| (color(*number), line.name.clone())));
+        if self.marks().any(|mark| mark.x.is_lower_bound || mark.y.is_lower_bound) {
+            chart.captions.push("An arrow marks a lower bound.".to_owned());
         }
-
-        Some(Chart {
-            kind: self.kind,
-            title: self.title.clone(),
-            captions: self.all_captions(),
-            legend,
-            svg: frame.svg,
-        })
-    }
-
-    /// Draws a line with markers and error bars. Returns the color, position and label of each lower bound.
-    fn draw_line(&self, frame: &mut Frame, line: &Line, number: usize) -> Vec<(String, (f64, f64), String)> {
-        let (factor, _) = in_unit(self.unit);
-        let color = color(number);
-        frame.path(
-            &format!("line {color}"),
-            line.points.iter().map(|point| (point.x, point.value.number * factor)),
-        );
-
-        let mut bounds = Vec::new();
-        for point in &line.points {
-            let [low, high] = point.range;
-            let [bottom, middle, top] =
-                [low, point.value.number, high].map(|y| frame.to_pixels((point.x, y * factor)));
-            if low < high {
-                frame.svg.interval(&format!("range {color}"), bottom, top);
-            }
-
-            let value = point.value.show(self.unit);
-            let is_open = point.value.is_lower_bound || point.has_failed;
-            frame.svg.marker(number, is_open, middle, &format!("{}: {value}", line.name), &point.attributes);
-            if point.value.is_lower_bound {
-                bounds.push((color.clone(), middle, value));
-            }
+        if self.marks().any(|mark| mark.y.stddev.is_some()) {
+            chart.captions.push("Error bars show one standard deviation.".to_owned());
         }
-
-        bounds
-    }
-
-    fn all_captions(&self) -> Vec<String> {
-        let mut captions = self.captions.clone();
-        captions.extend(self.thresholds.iter().map(|(_, text)| format!("Red line: {text}.")));
-        if self.lines.iter().flat_map(|line| &line.points).any(|point| point.has_failed) {
-            captions.push("A hollow mark failed a threshold.".to_owned());
-        }
-        if self.has_bounds() {
-            captions.push("An arrow marks a lower bound.".to_owned());
-        }
-        if self.lines.len() > VARIANTS_MAX {
-            captions.push(format!("The chart shows the first {VARIANTS_MAX} of {} lines.", self.lines.len()));
-        }
-        captions
+        Chart { svg: frame.svg, ..chart }
     }
 }
 
-/// Labels the end of each line, shifting labels that would overlap.
-fn add_labels(frame: &mut Frame, lines: &[(&Line, usize)], factor: f64) {
-    let mut labels: Vec<_> = lines
-        .iter()
-        .filter_map(|(line, number)| Some((frame.y(line.points.last()?.value.number * factor), line, number)))
-        .collect();
-    labels.sort_by(|left, right| left.0.total_cmp(&right.0));
+impl<'a> Frame<'a> {
+    /// Draws the grid and both axes.
+    fn new(chart: &'a LineChart, size: Size, right_margin: f64) -> Self {
+        let left = chart.y.ticks.iter().map(|(_, label)| text_width(label)).fold(18.0, f64::max) + 8.0;
+        let right = size.width - right_margin;
+        let bottom = size.height - BOTTOM_MARGIN;
+        let mut frame =
+            Self { svg: Svg::new(size.width, size.height), chart, left, right, bottom, taken: Vec::new() };
 
-    let mut free_from_y = 0.0;
-    for (position, (end, line, number)) in labels.iter().enumerate() {
-        let lowest = frame.bottom() - 4.0 - LABEL_HEIGHT * (labels.len() - 1 - position) as f64;
-        let y = end.max(free_from_y).min(lowest);
+        frame.svg.text("tick", Anchor::Start, (0.0, 11.0), &chart.y.name);
         frame.svg.text(
-            &format!("tag {}", color(**number)),
-            Anchor::Start,
-            (frame.right() + 8.0, y + 4.0),
-            &line.name,
+            "tick",
+            Anchor::Middle,
+            (f64::midpoint(left, right), size.height - 4.0),
+            &chart.x.name,
         );
-        free_from_y = y + LABEL_HEIGHT;
+        for (tick, label) in &chart.y.ticks {
+            let (_, y) = frame.place((0.0, *tick));
+            frame.svg.line("grid", (left, y), (right, y));
+            frame.svg.text("tick", Anchor::End, (left - 8.0, y + 3.0), label);
+        }
+        let ticks = chart.x.ticks.iter().map(|(tick, label)| (frame.place((*tick, 0.0)).0, label.clone()));
+        frame.svg.axis(Vec::from_iter(ticks), (bottom, bottom + 3.0));
+        frame
     }
-}
 
-/// Adds an arrow above each lower bound, and its value if there is room.
-fn add_bounds(svg: &mut Svg, mut bounds: Vec<(String, (f64, f64), String)>) {
-    // The highest values come first, because nothing is above them.
-    bounds.sort_by(|a, b| a.1.1.total_cmp(&b.1.1));
+    fn place(&self, (x, y): (f64, f64)) -> Position {
+        let across = self.chart.x.scale.position(x) * (self.right - self.left);
+        (self.left + across, self.bottom - self.chart.y.scale.position(y) * (self.bottom - TOP_MARGIN))
+    }
 
-    let mut written: Vec<(f64, f64, f64)> = Vec::new();
-    for (color, (x, y), value) in bounds {
-        let top = y - ARROW_GAP - ARROW_LENGTH;
-        svg.arrow(&format!("range {color}"), (x, y - ARROW_GAP), (x, top));
+    fn draw_data(&mut self) {
+        let chart = self.chart;
+        for guide in &chart.guides {
+            let [from, to] = [guide.from, guide.to].map(|corner| self.place(corner));
+            match guide.class {
+                "fault-time" => self.svg.path(guide.class, &[from, (from.0, to.1), to, (to.0, from.1)]),
+                class => self.svg.line(class, from, to),
+            }
+        }
+        for line in &chart.lines {
+            let path: Vec<_> = line.path.iter().map(|&point| self.place(point)).collect();
+            self.svg.path(&format!("{} {}", line.style, color(line.color)), &path);
+            self.taken.extend(path.into_iter().map(|position| (position, 0.0)));
+            line.marks.iter().for_each(|mark| self.draw_mark(mark, line.color));
+        }
 
-        let half_width = text_width(&value) / 2.0;
-        let touches = |&(at, line, other): &(f64, f64, f64)| {
-            (x - at).abs() < half_width + other && (top - line).abs() < ARROW_DISTANCE_MIN
+        let mut marks: Vec<_> = chart.marks().collect();
+        marks.sort_by_key(|mark| (mark.is_faded, !mark.has_ring));
+        for mark in marks {
+            let class = if mark.is_faded { "tick" } else { "hint" };
+            self.label(class, self.place((mark.x.number, mark.y.number)), &mark.label);
+        }
+        for guide in &chart.guides {
+            self.label("tick", self.place(guide.to), &guide.label);
+        }
+    }
+
+    fn draw_mark(&mut self, mark: &Mark, number: usize) {
+        let (x, y) = self.place((mark.x.number, mark.y.number));
+        let faint = format!("thin faded {}", color(number));
+        let across = mark.x.range().map(|end| self.place((end, mark.y.number)));
+        let upward = mark.y.range().map(|end| self.place((mark.x.number, end)));
+        for (value, ends, tip) in
+            [(mark.x, across, (x + ARROW_LENGTH, y)), (mark.y, upward, (x, y - ARROW_LENGTH))]
+        {
+            if value.is_lower_bound {
+                self.svg.arrow(&faint, (x, y), tip);
+            } else if value.stddev.is_some() {
+                self.svg.line(&faint, ends[0], ends[1]);
+            }
+        }
+
+        let fill = if mark.has_failed { "hollow" } else { "spot" };
+        self.svg.marker(
+            &format!("{fill}{}", if mark.is_faded { " faded" } else { "" }),
+            number,
+            (x, y),
+            &mark.tooltip,
+        );
+        if mark.has_ring {
+            self.svg.circle(&format!("thin {}", color(number)), (x, y), RING_RADIUS, "");
+        }
+        self.taken.push(((x, y), 4.0));
+    }
+
+    /// Writes a label at the first free place around a point, if there is one.
+    fn label(&mut self, class: &str, (x, y): Position, text: &str) {
+        let half_width = text_width(text) / 2.0;
+        let is_free = |&(x, y): &Position| {
+            (self.left + half_width..self.right - half_width + 6.0).contains(&x)
+                && (TOP_MARGIN - 4.0..self.bottom - 4.0).contains(&y)
+                && self
+                    .taken
+                    .iter()
+                    .all(|(at, half)| (x - at.0).abs() > half_width + half || (y - at.1).abs() > 11.0)
         };
-        if !written.iter().any(touches) {
-            svg.text("tick", Anchor::Middle, (x, top - 3.0), &value);
-            written.push((x, top, half_width));
+
+        let sides = [1.0, -1.0, 0.0].map(|side| x + side * (half_width + RING_RADIUS));
+        let mut places =
+            [-8.0, 9.0, -15.0, 16.0, 27.0].into_iter().flat_map(|down| sides.map(|x| (x, y + down)));
+        if let Some((x, y)) = places.find(is_free).filter(|_| !text.is_empty()) {
+            self.svg.text(class, Anchor::Middle, (x, y + 4.0), text);
+            self.taken.push(((x, y), half_width + 6.0));
+        }
+    }
+
+    /// Names each line at its end, shifting names that would overlap.
+    fn name_lines(&mut self) {
+        let ends = self.chart.lines.iter().filter_map(|line| Some((self.place(*line.path.last()?).1, line)));
+        let mut ends: Vec<_> = ends.collect();
+        ends.sort_by(|left, right| left.0.total_cmp(&right.0));
+
+        let mut free_from = 0.0;
+        for (index, (end, line)) in ends.iter().enumerate() {
+            let lowest = self.bottom - 4.0 - LABEL_HEIGHT * (ends.len() - 1 - index) as f64;
+            let y = end.max(free_from).min(lowest);
+            self.svg.text(
+                &format!("tag {}", color(line.color)),
+                Anchor::Start,
+                (self.right + 8.0, y + 4.0),
+                &line.name,
+            );
+            free_from = y + LABEL_HEIGHT;
         }
     }
 }

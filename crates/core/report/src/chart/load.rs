@@ -1,63 +1,98 @@
-//! Load test charts: sustained rate vs. a swept parameter, and latency and bandwidth vs. offered rate.
+//! Load test charts: sustained rate vs. a swept parameter, and throughput and latency vs. offered rate.
 
 use rumormill_protocol::Unit;
-use rumormill_results::{LoadResult, LoadStep, Metric, Parameter, Row, Statistic, Summary, Value, metric};
+use rumormill_results::{Metric, Parameter, Summary, Value, metric};
 
-use super::{DataPoint, Drawing, Line, LineChart, Sweep};
+use super::{
+    Chart, Drawing,
+    axis::Axis,
+    lines::{Guide, LineChart, Mark},
+    sweep::lines,
+};
+use crate::{layout::featured::CONVERGENCE_P99, scale::Scale};
+
+/// The latency axis ends at this multiple of what passes, because an overloaded step can take any time.
+const LATENCY_RANGE: f64 = 3.0;
 
 /// Charts the sustained rate against a numeric sweep parameter, if there is one.
-pub(crate) fn sustained_charts(summary: &Summary) -> Vec<Drawing<'static>> {
-    let parameters = summary.parameters();
-    let Some(axis) = Parameter::axis(&parameters) else { return Vec::new() };
-    let others: Vec<_> = parameters.iter().filter(|other| other.key != axis.key).cloned().collect();
+pub(crate) fn sustained_chart(summary: &Summary) -> Option<Drawing<'static>> {
+    let mut others = summary.parameters();
+    let axis = Parameter::axis(&others)?.clone();
+    others.retain(|other| other.key != axis.key);
 
-    let marks = summary.load.iter().filter(|test| test.is_conclusive()).filter_map(|test| {
+    let lines = lines(summary.load.iter().filter(|test| test.is_conclusive()).filter_map(|test| {
         let value = Value { is_lower_bound: test.is_lower_bound(), ..Value::exact(test.sustained) };
-        let mut mark = DataPoint::new(axis.position(&test.point)?, value);
-        mark.range[1] = test.lowest_failing.unwrap_or(test.sustained);
-        Some((line_name(summary, test, &others), mark))
-    });
-    let chart = LineChart::over(axis, metric::SUSTAINED.label(), Unit::Plain, Line::group(marks));
-    let captions = vec!["Whiskers extend to the rate at which the cluster fails.".to_owned()];
-    vec![LineChart { captions, ..chart }.drawing()]
+        let mark = Mark::new(&test.name(), axis.position(&test.point)?, metric::SUSTAINED, value);
+        Some((summary.row_label(summary.reported_step(test)?, &others), vec![mark]))
+    }));
+    let y = Axis::new(
+        "",
+        Unit::Plain,
+        Scale::fitting(lines.iter().flat_map(|line| &line.marks).map(|mark| mark.y)),
+    );
+    let chart = Chart::new("lines", "Sustained rate", "writes per second");
+    Some(LineChart { chart, x: Axis::over(&axis), y, lines, guides: Vec::new() }.drawing())
 }
 
-/// Charts the latency and the bandwidth of a load test's steps against their rate.
+/// Charts the throughput and the latency of a load test's steps against their rate.
 pub fn step_charts(summary: &Summary) -> Vec<Drawing<'static>> {
-    let chart = |kind, metric: Metric, title| LineChart {
-        kind,
-        thresholds: Sweep::new(summary).bounds(metric),
-        ..LineChart::new("offered writes per second", title, metric.unit, step_lines(summary, metric))
-    };
+    let chart = Chart::new("load-throughput", "Throughput", "writes delivered per second");
+    let mut throughput = step_chart(summary, metric::DELIVERED, chart);
+    let end = throughput.x.scale.value(1.0);
+    throughput.y = Axis::new("", Unit::Plain, throughput.x.scale);
+    throughput.guides.push(Guide { class: "stage", from: (0.0, 0.0), to: (end, end), label: String::new() });
+    throughput.chart.captions.push("On the dotted diagonal, every offered write is delivered.".to_owned());
 
-    let title = "Convergence: p99 (marks) and p50 (thin line)".to_owned();
-    let latency = LineChart {
-        secondary_lines: step_lines(summary, metric::CONVERGENCE),
-        ..chart("load-latency", metric::CONVERGENCE.at(Statistic::P99), title)
-    };
-    vec![latency.drawing(), chart("load-bandwidth", metric::BANDWIDTH, metric::BANDWIDTH.label()).drawing()]
+    let latency = step_chart(summary, CONVERGENCE_P99, Chart::of("load-latency", CONVERGENCE_P99));
+    vec![throughput.drawing(), latency.drawing()]
 }
 
-fn step_lines(summary: &Summary, metric: Metric) -> Vec<Line> {
-    let point = |(step, row): (&LoadStep, &Row)| {
-        let mut point = DataPoint::new(step.rate, row.metrics.get(metric)?);
-        point.has_failed = !step.has_passed();
-        Some(point)
-    };
-    let lines = summary.load.iter().enumerate().map(|(index, test)| Line {
-        name: line_name(summary, test, &summary.parameters()),
-        points: summary.steps_by_rate(index).into_iter().filter_map(point).collect(),
-    });
-    lines.collect()
-}
+fn step_chart(summary: &Summary, metric: Metric, chart: Chart) -> LineChart {
+    let parameters = summary.parameters();
+    let steps = (0..summary.load.len()).flat_map(|test| summary.steps_by_rate(test));
+    let mut lines = lines(steps.filter_map(|(step, row)| {
+        let mark = Mark::new(&row.name(), step.rate, metric, row.metrics.get(metric)?);
+        Some((summary.row_label(row, &parameters), vec![Mark { has_failed: !step.has_passed(), ..mark }]))
+    }));
 
-/// Names a line by its parameter values, prefixed with the variant if that is needed to tell lines apart.
-fn line_name(summary: &Summary, test: &LoadResult, parameters: &[Parameter]) -> String {
-    let mut parts: Vec<_> = parameters.iter().map(|parameter| parameter.phrase(&test.point)).collect();
-    if parts.is_empty()
-        || summary.load.iter().any(|other| other.point == test.point && other.variant != test.variant)
-    {
-        parts.insert(0, test.variant.clone());
+    let mut guides = Guide::thresholds(summary, metric);
+    let limit = guides.iter().map(|guide| guide.to.1).fold(0.0, f64::max);
+    let marks = lines.iter().flat_map(|line| &line.marks);
+    let rate = marks.clone().map(|mark| mark.x.number).fold(0.0, f64::max);
+    let passing =
+        marks.clone().filter(|mark| !mark.has_failed).map(|mark| mark.y.number).fold(limit, f64::max);
+    let top = marks.map(|mark| mark.y.number).fold(limit, f64::max).min(LATENCY_RANGE * passing);
+
+    for line in &mut lines {
+        line.path
+            .retain(|&(rate, _)| line.marks.iter().any(|mark| mark.x.number == rate && !mark.has_failed));
+        for mark in line.marks.iter_mut().filter(|mark| mark.y.number > top) {
+            mark.label = mark.y.show(metric.unit);
+        }
     }
-    parts.join(", ")
+    for guide in &mut guides {
+        // The failing steps are on the right.
+        std::mem::swap(&mut guide.from, &mut guide.to);
+    }
+    if let [test] = &summary.load[..]
+        && test.confirmed
+    {
+        let at = test.sustained;
+        guides.push(Guide {
+            class: "recovery",
+            from: (at, 0.0),
+            to: (at, f64::MAX),
+            label: "sustained".into(),
+        });
+        let failing = test.lowest_failing.map(|rate| (rate, f64::MAX));
+        guides.extend(failing.map(|from| Guide {
+            class: "fault-time",
+            from,
+            to: (f64::MAX, 0.0),
+            label: "fails".into(),
+        }));
+    }
+
+    let x = Axis::new("writes offered per second", Unit::Plain, Scale::up_to(rate));
+    LineChart { chart, x, y: Axis::new("", metric.unit, Scale::up_to(top)), lines, guides }
 }

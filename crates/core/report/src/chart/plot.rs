@@ -3,20 +3,24 @@
 use rumormill_results::{Metric, Report};
 
 use super::{
-    Drawing, Sweep, Timeline, distribution::distribution, is_flat, load, slide, trade_off::trade_off_charts,
+    Drawing, Timeline, load,
+    scoreboard::{RowLabels, column},
+    slide::slide,
+    sweep::curves,
+    trade_off::{pareto_fronts, trade_off, traded_metrics},
 };
-use crate::{
-    distribution::{Distribution, range},
-    layout::Layout,
+use crate::layout::{
+    Detail, Layout,
+    featured::{featured, main_metric},
 };
 
-/// What to draw. The default is a sweep's curves, a comparison's bars or a single run's timeline.
+/// What to draw. The default is the chart that the HTML report leads with, or the timeline of an eventful run.
 #[derive(Clone, Debug, Default)]
 pub struct Plot {
-    /// Replaces the headline.
+    /// Replaces the answer.
     pub title: Option<String>,
-    /// Draws this histogram instead.
-    pub histogram: Option<Distribution>,
+    /// Draws the histograms of this metric instead.
+    pub histogram: Option<Metric>,
     /// Draws these metrics instead.
     pub metrics: Vec<Metric>,
     /// Draws the second of these metrics against the first instead.
@@ -26,45 +30,38 @@ pub struct Plot {
 impl Plot {
     /// The SVG file, or `None` if the result has no data for it.
     pub fn draw(&self, report: &Report) -> Option<String> {
-        let layout = Layout::without_blocks(&report.summary);
+        let summary = &report.summary;
+        let layout = Layout::new(report, Detail::Summary);
         let title = self.title.clone().or_else(|| self.axes.as_ref().map(|[x, y]| format!("{y} vs. {x}")));
-        let draw = |drawings: Vec<Drawing<'_>>| slide(&layout, title.as_deref(), &drawings);
-        let sweep = Sweep::new(&report.summary);
+        let draw =
+            |drawings: Vec<Drawing<'_>>| slide(&layout, title.as_ref().unwrap_or(&layout.title), &drawings);
+        let column =
+            |metric| -> Drawing<'_> { Box::new(move |size| column(report, metric, RowLabels::Names, size)) };
 
-        if !report.summary.load.is_empty() {
-            return draw(load::sustained_charts(&report.summary))
-                .or_else(|| draw(load::step_charts(&report.summary)));
+        if !summary.load.is_empty() {
+            return draw(Vec::from_iter(load::sustained_chart(summary)))
+                .or_else(|| draw(load::step_charts(summary)));
         }
-        if let Some(histogram) = self.histogram {
-            return draw(vec![Box::new(move |size| distribution(histogram, report, size))]);
+        if let Some(metric) = self.histogram {
+            report.histograms.iter().find_map(|all| all.get(metric))?;
+            return draw(vec![column(metric)]);
         }
-        if let Some(axes) = &self.axes {
-            return draw(trade_off_charts(&sweep, axes));
+        if let Some(axes) = self.axes {
+            return draw(pareto_fronts(summary, axes));
         }
         if !self.metrics.is_empty() {
-            return draw(self.metrics.iter().flat_map(|&metric| sweep.charts(metric)).collect());
+            let curves = self.metrics.iter().flat_map(|&metric| curves(summary, metric));
+            return draw(curves.collect())
+                .or_else(|| draw(self.metrics.iter().copied().map(column).collect()));
         }
 
-        let timeline = Timeline::new(report);
-        // A slide has no legend to tell several tracks apart.
-        let timeline: Drawing<'_> =
-            Box::new(move |size| timeline.draw(size).filter(|chart| chart.legend.is_empty()));
-        let mut candidates = [sweep.main_charts(), vec![timeline], histogram_charts(report)];
-        if report.summary.is_diff {
-            candidates.reverse();
-        }
-        candidates.into_iter().find_map(draw)
+        let first: Vec<Drawing<'_>> = match traded_metrics(summary) {
+            Some(metrics) => vec![trade_off(summary, metrics)],
+            None if summary.rows.len() == 1 && summary.changes_over_time() => {
+                vec![Box::new(|size| Timeline::new(report).draw(size))]
+            }
+            None => curves(summary, main_metric(summary)),
+        };
+        draw(first).or_else(|| draw(featured(summary).into_iter().take(3).map(column).collect()))
     }
-}
-
-/// The three histograms. Histograms with a single bar are omitted.
-pub(crate) fn histogram_charts(report: &Report) -> Vec<Drawing<'_>> {
-    let mut drawings: Vec<Drawing<'_>> = Vec::new();
-    for which in Distribution::ALL {
-        let values = range(report.histograms.iter().filter_map(|histograms| histograms.get(which.metric())));
-        if values.is_some_and(|values| !is_flat([values.start, values.end].into_iter())) {
-            drawings.push(Box::new(move |size| distribution(which, report, size)));
-        }
-    }
-    drawings
 }

@@ -4,9 +4,8 @@ use rumormill_results::{Status, format::distinct};
 
 use super::{
     Chart, Drawing, Size,
-    plain::{FONTS, inline_styles},
-    rows::BOLD,
-    svg::{Anchor, Svg, wrap},
+    plain::inline_styles,
+    svg::{Anchor, BOLD, Svg, text_width, wrap},
 };
 use crate::layout::Layout;
 
@@ -16,24 +15,23 @@ const UNITS_MAX: u32 = 400;
 /// A slide grows in steps of this size until its charts fit.
 const UNITS_STEP: usize = 4;
 
+const FONTS: &str = "Inter, Helvetica, Arial, 'Liberation Sans', 'DejaVu Sans', sans-serif";
 const MARGIN: f64 = 24.0;
 const GAP: f64 = 28.0;
 const TITLE_LINE_HEIGHT: f64 = 24.0;
 /// Title character width relative to other labels.
 const TITLE_WIDTH_FACTOR: f64 = 1.5;
 const LINE_HEIGHT: f64 = 16.0;
-const CHART_SIZE_MIN: Size = Size { width: 260.0, height: 200.0 };
+const CHART_SIZE_MIN: Size = Size { width: 260.0, height: 280.0 };
 
-/// Charts below a title and the conditions, as a 16:9 SVG file. The default title is the headline, or else
-/// the scenario's name. Returns `None` if no chart has data.
-pub fn slide(layout: &Layout, title: Option<&str>, drawings: &[Drawing<'_>]) -> Option<String> {
+/// Charts below a title and the conditions, as a 16:9 SVG file. Returns `None` if no chart has data.
+pub(super) fn slide(layout: &Layout, title: &str, drawings: &[Drawing<'_>]) -> Option<String> {
     let (drawings, drafts): (Vec<_>, Vec<_>) =
         drawings.iter().filter_map(|draw| Some((draw, draw(Size::SMALL)?))).unzip();
     if drafts.is_empty() {
         return None;
     }
 
-    let title = title.unwrap_or(if let [only] = &layout.headlines[..] { only } else { &layout.title });
     let mut conditions: Vec<_> =
         layout.conditions.iter().map(|fact| format!("{}: {}", fact.label, fact.text)).collect();
     if !layout.warnings.is_empty() {
@@ -64,52 +62,63 @@ impl Slide<'_> {
     /// `None` if the charts need a larger slide.
     fn draw(&self, units: u32) -> Option<Svg> {
         let mut svg = Svg::new(f64::from(16 * units), f64::from(9 * units));
-        svg.background("card");
+        svg.rect("background", (0.0, 0.0), (svg.width(), svg.height()), "");
         let inner_width = svg.width() - 2.0 * MARGIN;
 
-        let below_title = write(
-            &mut svg,
-            "title",
-            (MARGIN, MARGIN / 2.0),
-            TITLE_LINE_HEIGHT,
-            &wrap(self.title, inner_width / TITLE_WIDTH_FACTOR),
-        );
-        let top = write(
-            &mut svg,
-            "step",
-            (MARGIN, below_title + 5.0),
-            LINE_HEIGHT,
-            &wrap(&self.conditions, inner_width),
-        ) + 8.0;
+        let title = wrap(self.title, inner_width / TITLE_WIDTH_FACTOR);
+        let below_title = write(&mut svg, "title", (MARGIN, MARGIN / 2.0), TITLE_LINE_HEIGHT, &title);
+        let conditions = wrap(&self.conditions, inner_width * 1.15);
+        let top = write(&mut svg, "tick", (MARGIN, below_title + 5.0), LINE_HEIGHT, &conditions) + 8.0;
 
         let caption = wrap(&self.caption, inner_width * 1.15);
         let bottom = svg.height() - MARGIN / 2.0 - LINE_HEIGHT * caption.len() as f64;
-        write(&mut svg, "small", (MARGIN, bottom), LINE_HEIGHT, &caption);
+        write(&mut svg, "tick", (MARGIN, bottom), LINE_HEIGHT, &caption);
 
         let rows = (self.drawings.len() as f64 / 3.0).sqrt().ceil() as usize;
         let columns = self.drawings.len().div_ceil(rows);
         let width = (inner_width + GAP) / columns as f64 - GAP;
         let row_height = (bottom - top) / rows as f64;
-        let titles: Vec<_> = self.drafts.iter().map(|chart| wrap(&chart.title, width / BOLD)).collect();
+        let titles: Vec<_> = self.drafts.iter().map(|chart| wrap(&heading(chart), width / BOLD)).collect();
         let title_height = LINE_HEIGHT * titles.iter().map(Vec::len).max()? as f64 + 6.0;
         let size = Size { width, height: row_height - title_height - 2.0 };
 
         let mut fits = size.width >= CHART_SIZE_MIN.width && size.height >= CHART_SIZE_MIN.height;
         for (position, (draw, title)) in self.drawings.iter().zip(&titles).enumerate() {
-            let chart = draw(size)?;
-            // Slides have no legend, so there must be space to label lines directly.
-            fits &= chart.svg.width() <= size.width + 0.5
-                && chart.svg.height() <= size.height + 0.5
-                && chart.legend.is_empty();
+            let legend = legend(&draw(size)?, width);
+            let chart = draw(Size { height: size.height - legend.height(), ..size })?;
+            let drawn = Svg::stack(&[chart.svg, legend]);
+            fits &= drawn.height() <= size.height + 0.5;
 
             let x = MARGIN + (width + GAP) * (position % columns) as f64;
             let y = top + row_height * (position / columns) as f64;
             write(&mut svg, "label", (x, y), LINE_HEIGHT, title);
-            svg.nest((x, y + title_height), &chart.svg);
+            svg.nest((x, y + title_height), &drawn);
         }
 
         (fits || units == UNITS_MAX).then_some(svg)
     }
+}
+
+fn heading(chart: &Chart) -> String {
+    if chart.subtitle.is_empty() {
+        chart.title.clone()
+    } else {
+        format!("{} {}", chart.title, chart.subtitle)
+    }
+}
+
+/// Draws a chart's legend, wrapped to `width`.
+fn legend(chart: &Chart, width: f64) -> Svg {
+    let step = chart.legend.iter().map(|(_, name)| text_width(name) + 20.0).fold(1.0, f64::max);
+    let abreast = ((width / step) as usize).max(1);
+    let mut svg = Svg::new(width, LINE_HEIGHT * chart.legend.len().div_ceil(abreast) as f64);
+    for (index, (color, name)) in chart.legend.iter().enumerate() {
+        let x = step * (index % abreast) as f64;
+        let y = LINE_HEIGHT * ((index / abreast) as f64 + 0.5);
+        svg.marker("spot", *color, (x + 5.0, y), "");
+        svg.text("tick", Anchor::Start, (x + 15.0, y + 4.0), name);
+    }
+    svg
 }
 
 /// Writes lines of text below a point, and returns the last baseline.

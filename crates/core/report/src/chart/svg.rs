@@ -1,18 +1,19 @@
 //! A minimal SVG writer.
 
-use std::fmt::Write;
-
-use rumormill_protocol::is_hidden;
+use rumormill_protocol::{is_hidden, text::paragraph};
 
 use super::color;
 
 /// Approximate width of a character in labels.
 const CHARACTER_PX: f64 = 7.4;
 
+/// Width of bold letters relative to other labels.
+pub(super) const BOLD: f64 = 1.15;
+
 /// Minimum spacing between axis labels.
 const GAP: f64 = 2.0;
 
-/// Half the length of an error bar's caps.
+/// Half the width of an arrowhead.
 const CROSS: f64 = 4.0;
 
 /// Marker vertices relative to the center. The empty shape is a circle.
@@ -27,9 +28,12 @@ const SHAPES: [&[(f64, f64)]; 8] = [
     &[(-5.0, -5.0), (0.0, -2.8), (5.0, -5.0), (2.8, 0.0), (5.0, 5.0), (0.0, 2.8), (-5.0, 5.0), (-2.8, 0.0)],
 ];
 
+/// A point in CSS pixels, from the top left.
+pub(super) type Position = (f64, f64);
+
 /// An SVG document under construction. All text is escaped.
-#[derive(Clone, Debug)]
-pub struct Svg {
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Svg {
     width: f64,
     height: f64,
     body: String,
@@ -74,30 +78,13 @@ impl Svg {
         self.height
     }
 
-    /// Fills the whole chart.
-    pub(super) fn background(&mut self, class: &str) {
-        self.rect(class, (0.0, 0.0), (self.width, self.height), "");
-    }
-
-    pub(super) fn line(&mut self, class: &str, from: (f64, f64), to: (f64, f64)) {
-        let x1 = px(from.0);
-        let y1 = px(from.1);
-        let x2 = px(to.0);
-        let y2 = px(to.1);
+    pub(super) fn line(&mut self, class: &str, from: Position, to: Position) {
+        let [x1, y1, x2, y2] = [from.0, from.1, to.0, to.1].map(px);
         self.put(&format!(r#"<line class="{class}" x1="{x1}" y1="{y1}" x2="{x2}" y2="{y2}"/>"#));
     }
 
-    /// Draws a horizontal or vertical error bar with caps.
-    pub(super) fn interval(&mut self, class: &str, low: (f64, f64), high: (f64, f64)) {
-        self.line(class, low, high);
-        let (across, along) = if low.0 == high.0 { (CROSS, 0.0) } else { (0.0, CROSS) };
-        for (x, y) in [low, high] {
-            self.line(class, (x - across, y - along), (x + across, y + along));
-        }
-    }
-
     /// A horizontal or vertical arrow.
-    pub(super) fn arrow(&mut self, class: &str, from: (f64, f64), to: (f64, f64)) {
+    pub(super) fn arrow(&mut self, class: &str, from: Position, to: Position) {
         self.line(class, from, to);
         let back_x = (from.0 - to.0).clamp(-CROSS, CROSS);
         let back_y = (from.1 - to.1).clamp(-CROSS, CROSS);
@@ -107,80 +94,60 @@ impl Svg {
         }
     }
 
-    pub(super) fn rect(&mut self, class: &str, at: (f64, f64), size: (f64, f64), title: &str) {
+    pub(super) fn rect(&mut self, class: &str, at: Position, size: (f64, f64), title: &str) {
         let x = px(at.0);
         let y = px(at.1);
         let width = px(size.0.max(0.0));
         let height = px(size.1.max(0.0));
-        let title =
-            if title.is_empty() { String::new() } else { format!("<title>{}</title>", escape(title)) };
+        let title = tooltip(title);
         self.put(&format!(
             r#"<rect class="{class}" x="{x}" y="{y}" width="{width}" height="{height}">{title}</rect>"#
         ));
     }
 
     /// A line through points.
-    pub(super) fn path(&mut self, class: &str, points: &[(f64, f64)]) {
+    pub(super) fn path(&mut self, class: &str, points: &[Position]) {
         if let Some(path) = path(points) {
             self.put(&format!(r#"<path class="{class}" d="{path}"/>"#));
         }
     }
 
     /// The area between two lines with points in the same order.
-    pub(super) fn area(&mut self, class: &str, top: &[(f64, f64)], bottom: &[(f64, f64)]) {
+    pub(super) fn area(&mut self, class: &str, top: &[Position], bottom: &[Position]) {
         let around: Vec<_> = top.iter().chain(bottom.iter().rev()).copied().collect();
         if let Some(path) = path(&around) {
             self.put(&format!(r#"<path class="{class}" d="{path}Z"/>"#));
         }
     }
 
-    /// Draws a data point with a tooltip.
-    pub(super) fn dot(&mut self, class: &str, at: (f64, f64), title: &str, data: &str) {
-        let x = px(at.0);
-        let y = px(at.1);
-        let title = escape(title);
-        self.put(&format!(
-            r#"<circle class="{class}" cx="{x}" cy="{y}" r="3" {data}><title>{title}</title></circle>"#
-        ));
+    pub(super) fn circle(&mut self, class: &str, center: Position, radius: f64, title: &str) {
+        let [x, y] = [center.0, center.1].map(px);
+        let title = tooltip(title);
+        self.put(&format!(r#"<circle class="{class}" cx="{x}" cy="{y}" r="{radius}">{title}</circle>"#));
     }
 
-    pub(super) fn circle(&mut self, class: &str, center: (f64, f64), radius: f64) {
-        self.put(&format!(
-            r#"<circle class="{class}" cx="{}" cy="{}" r="{radius}"/>"#,
-            px(center.0),
-            px(center.1)
-        ));
-    }
-
-    /// Draws a marker whose shape identifies the variant even in grayscale. Lower bounds are hollow.
-    pub(super) fn marker(
-        &mut self,
-        variant: usize,
-        is_lower_bound: bool,
-        at: (f64, f64),
-        title: &str,
-        data: &str,
-    ) {
-        let class = format!("{} {}", if is_lower_bound { "dot" } else { "spot" }, color(variant));
-        let corners = SHAPES[variant % SHAPES.len()];
-        if corners.is_empty() {
-            return self.dot(&class, at, title, data);
+    /// Draws a marker in a color, with a shape that identifies that color even in grayscale.
+    pub(super) fn marker(&mut self, class: &str, number: usize, at: Position, title: &str) {
+        let class = format!("{class} {}", color(number));
+        let corners: Vec<_> =
+            SHAPES[number % SHAPES.len()].iter().map(|(x, y)| (at.0 + x, at.1 + y)).collect();
+        match path(&corners) {
+            Some(path) => {
+                self.put(&format!(r#"<path class="{class}" d="{path}Z">{}</path>"#, tooltip(title)))
+            }
+            None => self.circle(&class, at, 3.5, title),
         }
-        let corners: Vec<_> = corners.iter().map(|(x, y)| (at.0 + x, at.1 + y)).collect();
-        let path = path(&corners).unwrap_or_default();
-        let title = escape(title);
-        self.put(&format!(r#"<path class="{class}" d="{path}Z" {data}><title>{title}</title></path>"#));
     }
 
     /// Draws a label, shifting it to stay inside the chart. If it can't fit, it overflows on the right.
-    pub(super) fn text(&mut self, class: &str, anchor: Anchor, at: (f64, f64), text: &str) {
+    pub(super) fn text(&mut self, class: &str, anchor: Anchor, at: Position, text: &str) {
         let (left, right) = extent(anchor, at.0, text);
         let inwards = (right - self.width).clamp(0.0, left.max(0.0));
         self.text_at(class, anchor, (at.0 - left.min(0.0) - inwards, at.1), text);
     }
 
     /// Draws a label without adjusting its position.
-    pub(super) fn text_at(&mut self, class: &str, anchor: Anchor, at: (f64, f64), text: &str) {
+    pub(super) fn text_at(&mut self, class: &str, anchor: Anchor, at: Position, text: &str) {
         let x = px(at.0);
         let anchor = format!("{anchor:?}").to_lowercase();
         let y = px(at.1);
@@ -204,16 +171,11 @@ impl Svg {
     }
 
     /// Inserts another chart.
-    pub(super) fn nest(&mut self, at: (f64, f64), svg: &Self) {
+    pub(super) fn nest(&mut self, at: Position, svg: &Self) {
         let x = px(at.0);
         let y = px(at.1);
         let inside = &svg.body;
         self.put(&format!(r#"<g transform="translate({x} {y})">{inside}</g>"#));
-    }
-
-    /// Overlays another chart of the same size at reduced opacity.
-    pub(super) fn overlay_pale(&mut self, svg: &Self) {
-        self.put(&format!(r#"<g opacity="0.4">{}</g>"#, svg.body));
     }
 
     /// Serializes the chart as a standalone file.
@@ -246,16 +208,23 @@ pub(super) fn text_width(text: &str) -> f64 {
     (text.chars().count() + text.matches('%').count()) as f64 * CHARACTER_PX
 }
 
+/// Shortens a label to `width` pixels. It loses its middle, because similar names often differ at the end.
+pub(super) fn truncate(text: &str, width: f64) -> String {
+    let letters: Vec<_> = text.chars().collect();
+    let kept = ((width / CHARACTER_PX) as usize).saturating_sub(1) / 2;
+    if letters.len() <= 2 * kept + 2 {
+        return text.to_owned();
+    }
+    letters[..kept].iter().chain(&['…']).chain(&letters[letters.len() - kept..]).collect()
+}
+
 /// Word-wraps `text` to `width` pixels.
 pub(super) fn wrap(text: &str, width: f64) -> Vec<String> {
-    let mut lines: Vec<String> = Vec::new();
-    for word in text.split(' ').filter(|word| !word.is_empty()) {
-        match lines.last_mut().filter(|line| text_width(line) + text_width(word) < width) {
-            Some(line) => *line += &format!(" {word}"),
-            None => lines.push(word.to_owned()),
-        }
-    }
-    lines
+    paragraph((width / CHARACTER_PX) as usize, "", text).trim_end().lines().map(str::to_owned).collect()
+}
+
+fn tooltip(text: &str) -> String {
+    if text.is_empty() { String::new() } else { format!("<title>{}</title>", escape(text)) }
 }
 
 /// Left and right end of a label.
@@ -269,7 +238,7 @@ fn extent(anchor: Anchor, x: f64, text: &str) -> (f64, f64) {
 }
 
 /// Escapes text for XML content and quoted attributes. Control and invisible characters become spaces.
-pub(crate) fn escape(text: &str) -> String {
+fn escape(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
     for c in text.chars() {
         match c {
@@ -285,15 +254,9 @@ pub(crate) fn escape(text: &str) -> String {
     escaped
 }
 
-fn path(points: &[(f64, f64)]) -> Option<String> {
-    let mut path = String::new();
-    for (index, point) in points.iter().enumerate() {
-        let x = px(point.0);
-        let y = px(point.1);
-        write!(path, "{}{x},{y}", if index == 0 { 'M' } else { 'L' })
-            .expect("writing to a string cannot fail");
-    }
-    (points.len() > 1).then_some(path)
+fn path(points: &[Position]) -> Option<String> {
+    let points: Vec<_> = points.iter().map(|&(x, y)| format!("{},{}", px(x), px(y))).collect();
+    (points.len() > 1).then(|| format!("M{}", points.join("L")))
 }
 
 /// Rounds to a tenth of a pixel. Infinite and undefined values become 0.

@@ -16,11 +16,9 @@ use self::{
 };
 use super::{
     Chart, Size, VARIANTS_MAX, color, colors,
-    frame::in_unit,
-    rows::BOLD,
-    scale::Scale,
-    svg::{Anchor, Svg, text_width},
+    svg::{Anchor, BOLD, Svg, text_width},
 };
+use crate::scale::{Scale, tick_label};
 
 /// Space for the y-axis labels.
 const LEFT: f64 = 66.0;
@@ -77,8 +75,7 @@ pub struct Timeline {
 /// A track at the chart's resolution.
 struct DrawnTrack<'a> {
     track: &'a Track,
-    /// The CSS class.
-    color: String,
+    color: usize,
     /// From 0 for the topmost track to less than [`DEPTHS`].
     depth: usize,
     intervals: Vec<SeriesInterval>,
@@ -123,7 +120,7 @@ impl Timeline {
         {
             let intervals = downsample(track.shown_intervals(), resolution_seconds);
             let depth = (self.tracks.len() - 1 - tracks.len()) * DEPTHS / self.tracks.len().max(DEPTHS);
-            tracks.push(DrawnTrack { track, color: color(number), depth, intervals });
+            tracks.push(DrawnTrack { track, color: number, depth, intervals });
         }
 
         let marks = Marks::new(&tracks, axis);
@@ -136,21 +133,17 @@ impl Timeline {
             }
         }
 
-        let legend = tracks.iter().map(|drawn| (drawn.color.clone(), drawn.track.label.clone()));
+        let legend = tracks.iter().map(|drawn| (drawn.color, drawn.track.label.clone()));
         let mut svg = Svg::stack(&parts);
         svg.metadata(&readings(&tracks, &signals, axis));
         Some(Chart {
             kind: "timeline",
-            title: self.title(),
+            title: "Timeline".to_owned(),
+            subtitle: if self.is_first_seed { "first seed" } else { "" }.to_owned(),
             captions: captions(&tracks),
             legend: if self.tracks.len() > 1 { legend.collect() } else { Vec::new() },
             svg,
         })
-    }
-
-    fn title(&self) -> String {
-        let subject = if let [only] = &self.tracks[..] { format!(": {}", only.label) } else { String::new() };
-        format!("Timeline{subject}{}", if self.is_first_seed { " (first seed)" } else { "" })
     }
 
     fn draw_panel(
@@ -160,10 +153,7 @@ impl Timeline {
         marks: &Marks,
         axis: TimeAxis,
     ) -> Option<Svg> {
-        let thresholds = self
-            .thresholds
-            .iter()
-            .filter(|threshold| panel.metrics.contains(&threshold.metric().name().as_str()));
+        let thresholds = self.thresholds.iter().filter(|threshold| (panel.shows)(threshold.metric()));
         let mut thresholds: Vec<_> =
             thresholds.filter_map(|threshold| Some((threshold.value()?, threshold.to_string()))).collect();
         thresholds.sort_by(|left, right| left.0.total_cmp(&right.0));
@@ -173,16 +163,13 @@ impl Timeline {
         let y = |value: f64| bottom - scale.position(value) * panel.height;
 
         let mut svg = Svg::new(axis.right, bottom + AXIS_HEIGHT);
-        let peak =
-            tracks.iter().flat_map(|track| panel.values(track)).map(|value| value.max).fold(0.0, f64::max);
-        draw_title(&mut svg, panel, scale, peak);
+        draw_title(&mut svg, panel, scale);
         svg.axis(axis.ticks(), (TITLE_HEIGHT, bottom));
-        let (factor, label) = in_unit(panel.unit);
         for tick in panel.ticks(scale) {
             svg.line("grid", (LEFT, y(tick)), (axis.right, y(tick)));
-            svg.text("tick", Anchor::End, (LEFT - 6.0, y(tick) + 4.0), &label(tick * factor));
+            svg.text("tick", Anchor::End, (LEFT - 6.0, y(tick) + 4.0), &tick_label(panel.unit, tick));
         }
-        svg.line("axis", (LEFT, bottom), (axis.right, bottom));
+        svg.line("grid", (LEFT, bottom), (axis.right, bottom));
         marks.draw(&mut svg, TITLE_HEIGHT, bottom);
 
         for track in tracks {
@@ -196,7 +183,7 @@ impl Timeline {
 
         let mut free_above = f64::INFINITY;
         for (value, text) in thresholds {
-            svg.line("limit", (LEFT, y(value)), (axis.right, y(value)));
+            svg.line("fault", (LEFT, y(value)), (axis.right, y(value)));
             let baseline = (y(value) - 4.0).max(TITLE_HEIGHT + 24.0);
             if baseline < free_above {
                 svg.text("fault-label", Anchor::End, (axis.right - 4.0, baseline), &text);
@@ -245,8 +232,8 @@ fn moment(seconds: f64) -> String {
     format!("{}:{:02}:{:02}", seconds / 3_600, seconds / 60 % 60, seconds % 60)
 }
 
-/// Draws the title, followed by a key to the line styles, the scale and the peak if it fits.
-fn draw_title(svg: &mut Svg, panel: &Panel, scale: Scale, peak: f64) {
+/// Draws the title, followed by a key to the line styles and the scale.
+fn draw_title(svg: &mut Svg, panel: &Panel, scale: Scale) {
     const BASELINE: f64 = 16.0;
     svg.text("label", Anchor::Start, (0.0, BASELINE), panel.title);
 
@@ -254,18 +241,11 @@ fn draw_title(svg: &mut Svg, panel: &Panel, scale: Scale, peak: f64) {
     if panel.signals.len() > 1 {
         for signal in panel.signals {
             svg.line(&format!("{} key", signal.style), (x, BASELINE - 4.0), (x + 16.0, BASELINE - 4.0));
-            svg.text("name", Anchor::Start, (x + 20.0, BASELINE), signal.name);
+            svg.text("tick", Anchor::Start, (x + 20.0, BASELINE), signal.name);
             x += text_width(signal.name) + 26.0;
         }
     }
-
-    let log = matches!(scale, Scale::Log(..)).then(|| "(log scale)".to_owned());
-    for note in log.into_iter().chain([format!("peak {}", panel.unit.show(peak))]) {
-        if x + text_width(&note) <= svg.width() {
-            svg.text("name", Anchor::Start, (x, BASELINE), &note);
-        }
-        x += text_width(&note);
-    }
+    svg.text("tick", Anchor::Start, (x, BASELINE), scale.note().trim());
 }
 
 /// Draws a line through the means, over a band from the minima to the maxima if samples were merged.
@@ -290,11 +270,11 @@ fn draw_signal(
         let [low, mean, high] = [line(|value| value.min), line(|value| value.mean), line(|value| value.max)];
 
         if low != high {
-            svg.area(&format!("band {}", track.color), &high, &low);
+            svg.area(&format!("band {}", color(track.color)), &high, &low);
         }
         match mean[..] {
-            [only] => svg.circle(&format!("fill {}", track.color), only, 3.5),
-            _ => svg.path(&format!("{} {} depth{}", signal.style, track.color, track.depth), &mean),
+            [only] => svg.circle(&format!("fill {}", color(track.color)), only, 3.5, ""),
+            _ => svg.path(&format!("{} {} depth{}", signal.style, color(track.color), track.depth), &mean),
         }
     }
 }
@@ -312,7 +292,7 @@ fn label_stalls(svg: &mut Svg, tracks: &[DrawnTrack<'_>], axis: TimeAxis) {
         let Some((first, last)) = first_write.zip(gap.last()) else { continue };
         let [from, to] = [start_seconds(first), last.time_seconds].map(|seconds| axis.x(seconds));
         if to - from > text_width(TEXT) {
-            svg.text("name", Anchor::Middle, (f64::midpoint(from, to), TITLE_HEIGHT + 11.0), TEXT);
+            svg.text("tick", Anchor::Middle, (f64::midpoint(from, to), TITLE_HEIGHT + 11.0), TEXT);
         }
     }
 }
@@ -337,7 +317,7 @@ fn readings(tracks: &[DrawnTrack<'_>], signals: &[(&Signal, Unit)], axis: TimeAx
     let names: Vec<_> = ["phase"].into_iter().chain(signals.iter().map(|(signal, _)| signal.name)).collect();
     let tracks = tracks.iter().map(|drawn| {
         let rows: Vec<_> = drawn.intervals.iter().map(row).collect();
-        json!({ "label": drawn.track.label, "color": drawn.color, "rows": rows })
+        json!({ "label": drawn.track.label, "color": color(drawn.color), "rows": rows })
     });
     json!({ "names": names, "tracks": tracks.collect::<Vec<_>>() }).to_string()
 }

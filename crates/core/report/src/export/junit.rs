@@ -41,7 +41,7 @@ pub fn render(layout: &Layout) -> String {
                 }
                 "\n  "
                 system-out {
-                    @for (warning, line) in layout.warning_lines() {
+                    @for (warning, line) in layout.warnings.iter().zip(layout.warning_lines()) {
                         (printable(&format!("{} (rows: {})", line.text, warning.rows.join(", ")))) "\n"
                     }
                     (status)

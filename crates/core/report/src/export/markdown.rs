@@ -2,50 +2,55 @@
 
 use rumormill_protocol::is_hidden;
 
-use crate::layout::{Block, Fact, Layout, Table, threshold_line};
+use crate::layout::{Block, Fact, Layout, Table, Tone};
 
 /// The prefix that distinguishes our summaries from a user's files.
 pub(crate) const BEGINNING: &str = "### rumormill ";
 
-/// The status as a heading, followed by conditions, tables, headlines, thresholds and warnings.
+/// The answer and the status as a heading, followed by the tables, the checks and the conditions.
 pub fn render(layout: &Layout) -> String {
     let mut parts = vec![format!("{BEGINNING}· {}: {}\n", escape(&layout.title), layout.status)];
+    parts.push(escape(&layout.remark) + "\n");
     parts.extend(layout.blocks.iter().map(|block| match block {
         Block::Table(content) => table(content),
-        Block::Facts(facts) => list(facts.iter().cloned()),
-        Block::Histogram(..) => String::new(),
+        Block::Facts(facts) => list(facts),
+        Block::Histograms(_) => String::new(),
     }));
-    let position = if layout.leads_with_findings { parts.len() } else { 1 };
-    parts.insert(position, list(layout.conditions.iter().cloned()));
+    parts.push(layout.notices().iter().map(|notice| item(&notice.marker, &notice.text)).collect());
+    parts.push(list(&layout.conditions));
 
-    parts.extend(layout.headlines.iter().map(|headline| format!("**{}**\n", escape(headline))));
-    parts.push(list(
-        layout.thresholds.iter().map(threshold_line).chain(layout.warning_lines().map(|(_, line)| line)),
-    ));
-    parts.extend(layout.conclusion.iter().map(|line| format!("**{}**\n", escape(line))));
-
-    parts.retain(|part| !part.is_empty());
+    parts.retain(|part| !part.trim().is_empty());
     parts.join("\n")
 }
 
-fn list(facts: impl Iterator<Item = Fact>) -> String {
-    facts.map(|fact| format!("- **{}** {}\n", escape(&fact.label), escape(&fact.text))).collect()
+fn list(facts: &[Fact]) -> String {
+    facts.iter().map(|fact| item(&fact.label, &fact.text)).collect()
 }
 
-/// A table with right-aligned values.
+fn item(label: &str, text: &str) -> String {
+    format!("- **{}** {}\n", escape(label), escape(text))
+}
+
+/// A table with right-aligned values. Section headings and failing cells are bold.
 pub fn table(table: &Table) -> String {
-    let mut text = line(&escape(&table.title), table.headings().map(|heading| escape(&heading)).collect());
-    text += &line("---", vec!["---:".to_owned(); table.columns.len()]);
-    for (label, cells) in &table.rows {
-        let label = if cells.is_empty() { format!("**{}**", escape(label)) } else { escape(label) };
-        text += &line(&label, cells.iter().map(|cell| escape(cell)).collect());
+    let mut text = line(&escape(&table.title), table.columns.iter().map(|column| escape(&column.name())));
+    text += &line("---", table.columns.iter().map(|_| "---:".to_owned()));
+    for row in &table.rows {
+        let label = words([row.tone.map_or("", Tone::symbol), &row.label], row.cells.is_empty());
+        let cells =
+            row.cells.iter().map(|cell| words([&cell.text, &cell.spread], cell.tone == Some(Tone::Bad)));
+        text += &line(&label, cells);
     }
     text
 }
 
-/// Formats one table row.
-pub fn line(first: &str, cells: Vec<String>) -> String {
-    format!("| {first} | {} |\n", cells.join(" | "))
+fn words(parts: [&str; 2], is_bold: bool) -> String {
+    let text = escape(parts.join(" ").trim());
+    if is_bold { format!("**{text}**") } else { text }
+}
+
+fn line(first: &str, cells: impl Iterator<Item = String>) -> String {
+    format!("| {first} | {} |\n", Vec::from_iter(cells).join(" | "))
 }
 
 /// Escapes text so that it stays on one line and can't inject Markdown or @-mentions.

@@ -1,53 +1,51 @@
-//! Chart layout for the HTML report.
+//! Places charts on the page.
 
 use maud::{Markup, PreEscaped, html};
 
-use crate::chart::{Chart, Drawing, Size};
+use crate::chart::{Chart, Drawing, Size, color};
 
-/// The width of the content on a wide page, in CSS pixels.
-const PAGE_WIDTH: f64 = 1_080.0;
-const CHART_GAP: f64 = 30.0;
-/// The minimum height of a full-width chart that grows with its content.
-const STACKED_HEIGHT: f64 = 130.0;
+/// The width inside one of `abreast` cards on a wide page, in CSS pixels. The lengths are those of `style.css`.
+pub(super) fn card_width(abreast: usize) -> f64 {
+    const PAGE_WIDTH: f64 = 1_120.0;
+    const GAP: f64 = 14.0;
+    const PADDING: f64 = 21.0;
+    (PAGE_WIDTH + GAP) / abreast as f64 - GAP - 2.0 * PADDING
+}
 
-/// Lays out charts side by side, skipping those without data.
-pub fn chart_grid(drawings: &[Drawing<'_>]) -> Markup {
+/// Lays out charts in cards side by side, skipping those without data.
+pub(super) fn chart_grid(drawings: &[Drawing<'_>]) -> Markup {
     let drawings: Vec<_> = drawings.iter().filter(|draw| draw(Size::SMALL).is_some()).collect();
-    let columns = if drawings.len() == 4 { 2 } else { drawings.len().clamp(1, 3) };
-    let width = (PAGE_WIDTH + CHART_GAP) / columns as f64 - CHART_GAP;
-    let wide = Size { width, height: 170.0 + width / 5.0 };
-
+    let abreast = if drawings.len() == 4 { 2 } else { drawings.len().clamp(1, 3) };
+    let size = Size { width: card_width(abreast), height: 270.0 };
     html! {
-        @if !drawings.is_empty() {
-            div.charts style={ "--columns: " (columns) } {
-                @for drawing in drawings { (figure(drawing, wide)) }
-            }
-        }
+        @for group in drawings.chunks(abreast) { div.cards { @for draw in group { (chart_card(draw, size)) } } }
     }
 }
 
-pub(super) fn full_width(draw: &dyn Fn(Size) -> Option<Chart>) -> Markup {
-    figure(draw, Size { width: PAGE_WIDTH, height: STACKED_HEIGHT })
+/// A card with a chart, or nothing if it has no data.
+pub(super) fn chart_card(draw: &dyn Fn(Size) -> Option<Chart>, size: Size) -> Markup {
+    let Some((wide, narrow)) = draw(size).zip(draw(size.narrow())) else { return Markup::default() };
+    html! { figure.card data-chart=(wide.kind) { (heading(&wide.title, &wide.subtitle)) (versions(&wide, &narrow)) } }
 }
 
-/// Renders a wide and a narrow version, so that CSS can show whichever fits.
-fn figure(draw: &dyn Fn(Size) -> Option<Chart>, size: Size) -> Markup {
-    let narrow_size = Size { height: size.height.min(Size::SMALL.height), ..Size::SMALL };
-    let Some((wide, narrow)) = draw(size).zip(draw(narrow_size)) else { return Markup::default() };
+pub(super) fn heading(title: &str, subtitle: &str) -> Markup {
+    html! { h2 { (title) " " small { (subtitle) } } }
+}
+
+/// Includes a wide and a narrow version of a chart, so that CSS can show whichever fits.
+pub(super) fn versions(wide: &Chart, narrow: &Chart) -> Markup {
     html! {
-        figure data-chart=(wide.kind) {
-            h3 { (wide.title) }
-            @for (class, chart) in [("wide", &wide), ("narrow", &narrow)] {
-                div class=(class) {
-                    div.legend {
-                        @for (color, name) in &chart.legend {
-                            button data-color=(color) aria-pressed="true" { span.swatch.(color) {} (name) }
-                        }
+        @for (class, chart) in [("wide", wide), ("narrow", narrow)] {
+            div class=(class) {
+                div.legend {
+                    @for (number, name) in &chart.legend {
+                        @let class = color(*number);
+                        button data-color=(class) aria-pressed="true" { span.swatch.(class) {} (name) }
                     }
-                    // The chart has already escaped its text.
-                    (PreEscaped(chart.svg.finish(&chart.title)))
-                    p.note { (chart.captions.join(" ")) }
                 }
+                // The chart has already escaped its text.
+                (PreEscaped(chart.svg.finish(&chart.title)))
+                p.note { (chart.captions.join(" ")) }
             }
         }
     }

@@ -7,7 +7,7 @@ const tooltip = document.getElementById('tooltip');
 const cursor = document.getElementById('cursor');
 let pointer;
 
-const lineKey = (element, color) => `${element.closest('figure').querySelector('h3').textContent} ${color}`;
+const lineKey = (element, color) => `${element.closest('figure').querySelector('h2').textContent} ${color}`;
 // A chart with enough room labels its lines directly instead of having a legend.
 const TOGGLES = '.legend button, .tag';
 const colorOf = toggle => toggle.dataset.color ?? toggle.classList[1];

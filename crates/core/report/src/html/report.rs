@@ -1,132 +1,144 @@
-//! The charts and details below the summary of a result.
+//! Chooses the charts and tables for each kind of result.
 
 use maud::{Markup, PreEscaped, html};
-use rumormill_results::{Report, Run, format::NO_VALUE, redact_setting};
+use rumormill_results::{Metric, Parameter, Report, Summary, format::distinct, metric, redact_setting};
 
-use super::{Page, block, chart_grid, charts::full_width, collapsed, section};
+use super::{
+    Page, blocks_card,
+    charts::{card_width, chart_card, chart_grid},
+    figures::{bytes_card, cards, scoreboard},
+    folded,
+};
 use crate::{
-    Distribution,
-    chart::{self, Drawing, Sweep, Timeline},
+    chart::{
+        Size, Timeline, cumulative, load,
+        sweep::{curves, varying_metrics},
+        trade_off::{trade_off, traded_metrics},
+    },
+    distribution::MAIN_HISTOGRAMS,
     export,
     layout::{
-        Layout, all_metrics,
-        load::step_table,
-        zones::{ZoneMatrix, matrices},
+        Block, Detail, Layout, all_metrics, differences,
+        featured::{featured, with_threshold},
+        load::all_steps,
+        rows, stages,
     },
 };
 
 /// The complete report. Scripts can read `summary.json` from its element `#summary`.
 pub fn report(report: &Report, layout: &Layout) -> String {
     let summary = &report.summary;
-    if !summary.load.is_empty() {
-        return load_report(report, layout);
-    }
-
-    let sweep = Sweep::new(summary);
-    let timeline = Timeline::new(report);
-    let runs = &report.first_runs;
-
-    let histograms = html! { @for draw in chart::histogram_charts(report) { (full_width(&draw)) } };
-    // Unless conditions change during the run, the timelines of a comparison are flat lines that hide each other.
-    let leads_with_rows = !summary.is_diff && (summary.is_sweep() || !summary.changes_over_time());
-    let row_charts = chart_grid(&sweep.main_charts());
-    let lead_chart = html! { @if leads_with_rows { (row_charts) } };
-    let main_chart = html! {
-        (full_width(&|size| timeline.draw(size)))
-        @if !leads_with_rows { (row_charts) }
-        (chart_grid(&sweep.latency_charts()))
+    let has_curves = Parameter::axis(&summary.parameters()).is_some();
+    let mut page = if !summary.load.is_empty() {
+        load_page(summary, layout)
+    } else if summary.is_diff {
+        let folds = html! { (folded("Timeline", timeline(&Timeline::new(report)))) (histograms(report)) };
+        Page { lead: blocks_card(&layout.blocks), folds, ..Page::default() }
+    } else if has_curves || traded_metrics(summary).is_some() || !summary.shows_histograms() {
+        sweep_page(report, layout)
+    } else {
+        run_page(report)
     };
 
-    let percentiles = Distribution::ALL
-        .map(|which| -> Drawing<'_> { Box::new(move |size| chart::percentiles(which, report, size)) });
-    let other_charts = html! {
-        (section("Histograms", "histograms", histograms))
-        (section("Percentiles", "percentiles", chart_grid(&percentiles)))
-        (section("Traffic", "traffic", full_width(&|size| chart::by_category(runs, size))))
-    };
-
-    let details = html! {
-        @if summary.is_sweep() { (collapsed("More charts", chart_grid(&sweep.other_charts()))) }
-        (collapsed("Zones", zones(runs)))
-        (collapsed("All metrics", html! {
+    page.folds = html! {
+        (page.folds)
+        (folded("All metrics", html! {
             p.note { "Bytes count once, at their sender. A > marks a lower bound, and a ! an invalid value." }
-            @for content in all_metrics(report) { (block(&content)) }
+            (blocks_card(&all_metrics::blocks(report, usize::MAX)))
         }))
-        (sources(report))
+        (folded("Scenario and machine", html! {
+            section.card { p { (all_metrics::machine(&summary.invocation.machine)) } (scenarios(report)) }
+        }))
+        script type="application/json" id="summary" { (embedded_json(&export::json(summary))) }
     };
-    Page { lead_chart, main_chart, other_charts, details, progress: None }.render(layout)
+    page.render(layout)
 }
 
-fn load_report(report: &Report, layout: &Layout) -> String {
+/// The page of a single run or a comparison.
+fn run_page(report: &Report) -> Page {
     let summary = &report.summary;
-    let details = html! {
-        @if summary.load.len() > 1 {
-            (collapsed("Steps", html! {
-                @for (index, test) in summary.load.iter().enumerate() {
-                    h3 { (test.name()) }
-                    (super::table(&step_table(summary, index)))
-                }
-            }))
-        }
-        (sources(report))
+    let lead = match &summary.rows[..] {
+        [row] => cards(report, row),
+        _ => scoreboard(report, &featured(summary)),
     };
 
-    let lead_chart = chart_grid(&chart::load::sustained_charts(summary));
-    let main_chart = chart_grid(&chart::load::step_charts(summary));
-    Page { lead_chart, main_chart, details, ..Page::default() }.render(layout)
+    let timeline = timeline(&Timeline::new(report));
+    let tables = stages::table(summary).into_iter().chain(differences::table(summary, Detail::Summary));
+    let bytes = bytes_card(report);
+    let size = Size { width: card_width(1 + usize::from(bytes.is_some())), height: 170.0 };
+    let body = html! {
+        @if summary.changes_over_time() { (timeline) }
+        (blocks_card(&Vec::from_iter(tables.map(Block::Table))))
+        div.cards { (bytes.unwrap_or_default()) (chart_card(&cumulative::spread(report), size)) }
+    };
+
+    let folds = html! {
+        @if !summary.changes_over_time() { (folded("Timeline", timeline)) }
+        (folded("Percentiles", chart_grid(&MAIN_HISTOGRAMS.map(|metric| cumulative::percentiles(report, metric)))))
+    };
+    Page { lead, body, folds, progress: None }
 }
 
-fn sources(report: &Report) -> Markup {
+fn sweep_page(report: &Report, layout: &Layout) -> Page {
+    let summary = &report.summary;
+    let grid = |metrics: &[Metric]| {
+        chart_grid(&Vec::from_iter(metrics.iter().flat_map(|&metric| curves(summary, metric))))
+    };
+    let mut metrics =
+        distinct(featured(summary).into_iter().take(1).chain(with_threshold(summary)).chain(MAIN_HISTOGRAMS));
+    metrics.retain(|&metric| summary.has(metric));
+    metrics.truncate(2);
+
+    let mut page = match traded_metrics(summary) {
+        Some(traded) => Page { lead: ranking(summary, traded), ..Page::default() },
+        None => Page { lead: grid(&metrics), body: blocks_card(&layout.blocks), ..Page::default() },
+    };
+    let others: Vec<_> = varying_metrics(summary).filter(|metric| !metrics.contains(metric)).collect();
+    page.folds = html! { (histograms(report)) (folded("More charts", grid(&others))) };
+    page
+}
+
+/// The trade-off next to its rows, starting with the cheapest that passes.
+fn ranking(summary: &Summary, traded: [Metric; 2]) -> Markup {
+    let mut rows = Vec::from_iter(&summary.rows);
+    rows.sort_by_key(|row| (row.status, row.metrics.count(metric::BANDWIDTH)));
+    let errors = featured(summary).into_iter().filter(|metric| metric.is_error_count());
+    let metrics = distinct(traded.into_iter().chain(with_threshold(summary)).chain(errors));
+
     html! {
-        (collapsed("Scenario", scenarios(report)))
-        script type="application/json" id="summary" { (embedded_json(&export::json(&report.summary))) }
+        div.cards.ranking {
+            (chart_card(&trade_off(summary, traded), Size { width: card_width(2), height: 320.0 }))
+            (blocks_card(&[Block::Table(rows::table(summary, &rows, &metrics))]))
+        }
     }
 }
 
-/// The scenario of each variant, or the one that all rows of a sweep share.
+fn load_page(summary: &Summary, layout: &Layout) -> Page {
+    let charts: Vec<_> =
+        load::sustained_chart(summary).into_iter().chain(load::step_charts(summary)).collect();
+    let folds = html! { @if summary.load.len() > 1 { (folded("Steps", blocks_card(&Vec::from_iter(all_steps(summary))))) } };
+    Page { lead: chart_grid(&charts), body: blocks_card(&layout.blocks), folds, progress: None }
+}
+
+pub(super) fn timeline(timeline: &Timeline) -> Markup {
+    chart_card(&|size| timeline.draw(size), Size { width: card_width(1), height: 0.0 })
+}
+
+fn histograms(report: &Report) -> Markup {
+    let mut metrics = Vec::from(MAIN_HISTOGRAMS);
+    metrics.retain(|&metric| report.histograms.iter().any(|all| all.get(metric).is_some()));
+    html! { @if !metrics.is_empty() { (folded("Histograms", scoreboard(report, &metrics))) } }
+}
+
+/// The scenario that all rows share, or else that of each variant.
 fn scenarios(report: &Report) -> Markup {
     let listing =
         |toml: &str| html! { pre.scroll { @for line in toml.lines() { (redact_setting(line)) "\n" } } };
-    html! {
-        @for run in &report.first_runs { h3 { (&run.labels.variant) } (listing(&run.origin.scenario_toml)) }
-        @if let (Some(toml), []) = (&report.scenario_toml, &report.first_runs[..]) { (listing(toml)) }
-    }
-}
-
-fn zones(runs: &[Run]) -> Markup {
-    html! {
-        @for run in runs {
-            @for matrix in matrices(run) {
-                h3 { (run.labels.variant) ": " (matrix.title) }
-                (heatmap(&matrix))
-            }
+    match &report.scenario_toml {
+        Some(toml) => listing(toml),
+        None => {
+            html! { @for run in &report.first_runs { h2 { (run.labels.variant) } (listing(&run.origin.scenario_toml)) } }
         }
-    }
-}
-
-fn heatmap(matrix: &ZoneMatrix) -> Markup {
-    let darkest = matrix.rows.iter().flatten().flatten().map(|cell| cell.value).fold(1, u64::max) as f64;
-    html! {
-        div.scroll { table.heat {
-            thead { tr {
-                td {}
-                @for zone in &matrix.zones { th scope="col" { (matrix.prefixes.column) " " (zone) } }
-            } }
-            @for (zone, cells) in matrix.zones.iter().zip(&matrix.rows) {
-                tr {
-                    th scope="row" { (matrix.prefixes.row) " " (zone) }
-                    @for cell in cells {
-                        @if let Some(cell) = cell {
-                            td style=(format!("--heat: {:.0}%", 100.0 * cell.value as f64 / darkest)) {
-                                (cell.text)
-                            }
-                        } @else {
-                            td { (NO_VALUE) }
-                        }
-                    }
-                }
-            }
-        } }
     }
 }
 

@@ -1,8 +1,8 @@
 //! Everything that was measured, for `--all-metrics` and the end of the HTML report.
 
-use rumormill_protocol::{Unit, units};
+use rumormill_protocol::{Unit, text::width, units};
 use rumormill_results::{
-    Environment, FaultReport, Metric, Optimization, Report, Run, Summary, format::NO_VALUE, metric,
+    Environment, FaultReport, Metric, Optimization, Report, Row, Run, Summary, format::NO_VALUE, metric,
 };
 
 use super::{Block, Fact, Table, with_warning_markers, zones};
@@ -10,25 +10,39 @@ use super::{Block, Fact, Table, with_warning_markers, zones};
 /// Only this many faults are listed.
 const FAULTS_MAX: usize = 40;
 
-pub(crate) fn all_metrics(report: &Report) -> Vec<Block> {
-    let first_runs = &report.first_runs;
-    let mut tables = vec![aggregates(&report.summary), faults(first_runs)];
-    tables.extend(zones::tables(first_runs));
+/// The space for values next to the labels in a terminal, and what one value needs.
+const TERMINAL_COLUMNS: usize = 48;
+const VALUE_COLUMNS: usize = 10;
+
+/// A terminal gets one table for every few rows, because each row is a column here.
+pub(super) fn for_terminal(report: &Report) -> Vec<Block> {
+    let summary = &report.summary;
+    let widest =
+        summary.rows.iter().map(|row| width(&marked_name(summary, row))).fold(VALUE_COLUMNS, usize::max);
+    let mut blocks = blocks(report, (TERMINAL_COLUMNS / (widest + 2)).max(1));
+    blocks.push(Block::Facts(vec![Fact::new("machine", machine(&summary.invocation.machine))]));
+    blocks
+}
+
+pub(crate) fn blocks(report: &Report, rows_per_table: usize) -> Vec<Block> {
+    let Report { summary, first_runs, .. } = report;
+    let mut tables: Vec<_> =
+        summary.rows.chunks(rows_per_table).map(|rows| aggregates(summary, rows)).collect();
+    tables.extend(first_runs.chunks(rows_per_table).map(faults));
+    tables.extend(first_runs.iter().flat_map(zones::tables));
 
     let facts = first_runs.iter().flat_map(details).collect();
-
-    let tables = tables.into_iter().filter(|table| !table.is_empty());
+    let tables = tables.into_iter().filter(|table| !table.is_empty() && !table.columns.is_empty());
     tables.map(Block::Table).chain([Block::Facts(facts)]).collect()
 }
 
-/// Every named metric, with a column per row.
-fn aggregates(summary: &Summary) -> Table {
-    let rows = &summary.rows;
-    let mut table = Table::new(
-        "",
-        rows.iter().map(|row| with_warning_markers(&row.name(), &[row.name()], &summary.warnings)),
-    );
+fn marked_name(summary: &Summary, row: &Row) -> String {
+    with_warning_markers(&row.name(), &[row.name()], &summary.warnings)
+}
 
+/// Every named metric, with a column per row.
+fn aggregates(summary: &Summary, rows: &[Row]) -> Table {
+    let mut table = Table::new("", rows.iter().map(|row| marked_name(summary, row)));
     let is_used = |metric: Metric| rows.iter().any(|row| row.metrics.or_zero(metric) != 0.0);
     let shown: Vec<_> = Metric::all()
         .filter(|&metric| summary.has(metric) && (metric.message_type.is_none() || is_used(metric)))
@@ -39,7 +53,7 @@ fn aggregates(summary: &Summary) -> Table {
             let values = rows.iter().map(|row| row.metrics.get(metric));
             let cells =
                 values.map(|value| value.map_or(NO_VALUE.to_owned(), |value| value.show(metric.unit)));
-            table.row(&metric.label(), cells.collect());
+            table.row(&metric.label(), None, cells);
         }
     }
     table
@@ -63,7 +77,7 @@ fn faults(runs: &[Run]) -> Table {
             let healed_us = run.details.faults.get(index).and_then(|fault| fault.healed_us);
             healed_us.map_or(NO_VALUE.to_owned(), |us| units::duration_us(us) + mark)
         });
-        table.row(&label, cells.collect());
+        table.row(&label, None, cells);
     }
     table
 }
@@ -74,11 +88,6 @@ fn details(run: &Run) -> Vec<Fact> {
     let details = &run.details;
     if let Some(strategy) = &details.strategy {
         lines.push(strategy.description.clone());
-        lines.extend(
-            strategy
-                .interval_seconds
-                .map(|seconds| format!("sync interval: {}", Unit::Seconds.show(seconds))),
-        );
         lines.push(format!("warm-up: {}", Unit::Seconds.show(details.warm_up_seconds)));
     }
 

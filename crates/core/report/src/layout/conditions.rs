@@ -2,40 +2,81 @@
 
 use std::iter;
 
-use rumormill_protocol::units;
+use rumormill_protocol::{text::list, units};
 use rumormill_results::{
     Conditions, Network, Row, Summary,
     format::{bits, bytes, distinct, percent, short_number, time},
     metric,
 };
-use rumormill_scenario::{Clock, REAL_FULL_STATE_NODES_MAX};
+use rumormill_scenario::{REAL_FULL_STATE_NODES_MAX, presets};
 
-use super::Fact;
+use super::{Fact, load};
 
 /// Further settings are only counted, since the scenario file lists them all.
 const SETTINGS_MAX: usize = 6;
 
 pub(super) fn describe(summary: &Summary) -> Vec<Fact> {
-    let mut facts = describe_clusters(&summary.conditions());
+    let clusters = summary.conditions();
+    let mut facts = describe_clusters(&clusters);
+    let rows = summary.checked_rows();
+    let saved = rows.iter().filter_map(|row| row.metrics.exact(metric::ZSTD_SAVED));
+    let saved = range(saved, |fraction| format!("{:.0}%", 100.0 * fraction));
+    let strategies = distinct(summary.rows.iter().filter(|row| row.setup.is_some()).map(Row::strategy));
+    for fact in &mut facts {
+        match (fact.label.as_str(), &saved, &strategies[..]) {
+            ("workload", Some(saved), _) => fact.text += &format!("; zstd saves {saved}"),
+            ("gossip", _, [Some(only)]) => fact.text.insert_str(0, &format!("{only}, ")),
+            _ => {}
+        }
+    }
+
+    let ages = clusters.iter().filter_map(|cluster| cluster.workload.age_seconds);
+    if let Some(age) = range(ages, age).filter(|_| depends_on_age(summary)) {
+        facts.push(Fact::new("history", format!("versions as if after {age} of writes (cluster.age)")));
+    }
+    let (stateful, stateless): (Vec<&Row>, _) = rows.iter().partition(|row| row.has_state());
+    if !stateful.is_empty() && !stateless.is_empty() {
+        let names = list(&distinct(stateless.iter().map(|row| row.variant.clone())));
+        facts.push(Fact::new("caveat", format!("no state to replicate for {names}")));
+    }
     if summary.is_simulated_by_default {
         let reason = format!(
             "simulated above {REAL_FULL_STATE_NODES_MAX} nodes, where full is too slow on real ones; \
              pass --on local to run them anyway"
         );
-        facts.insert(facts.len().min(1), Fact::new("backend", reason));
+        facts.push(Fact::new("backend", reason));
     }
+
     if summary.load.is_empty() {
         facts.extend(runs(summary).map(|text| Fact::new("runs", text)));
         if summary.rows.iter().any(omits_detection) {
-            facts.push(Fact::new("detection", "not measured; add --set phases.crash_round=true"));
+            facts.push(Fact::new("crashes", "none, so detection wasn't measured (see phases.crash_round)"));
         }
     } else {
-        let strategies = distinct(summary.rows.iter().filter_map(|row| row.setup.as_ref()?.strategy.clone()));
-        if let [only] = &strategies[..] {
-            facts.push(Fact::new("strategy", format!("{only} (choose another with --sync)")));
-        }
+        facts.push(Fact::new("to pass", load::criteria(summary)));
     }
     facts
+}
+
+/// The write rate, the state and the kind of nodes, as a sentence.
+pub(super) fn setting(summary: &Summary) -> String {
+    let clusters = summary.conditions();
+    let rates = clusters.iter().map(|cluster| cluster.workload.writes_per_second);
+    let rate = nonzero_range(rates, short_number).map_or("No writes".to_owned(), |rate| rate + " writes/s");
+    let kinds = distinct(clusters.iter().map(|cluster| kind_of_nodes(cluster)[0])).join(" or ");
+    let state = state(&clusters).map(|size| format!(" that own {size} each")).unwrap_or_default();
+    cluster_sizes(&clusters)
+        .map(|nodes| format!("{rate} on {nodes} {kinds} nodes{state}."))
+        .unwrap_or_default()
+}
+
+/// Whether `cluster.age` matters because whole digests are sent, or the user rather than a preset has set it.
+fn depends_on_age(summary: &Summary) -> bool {
+    let is_built_in = !summary.load.is_empty() || presets().any(|preset| preset == summary.scenario);
+    let mut settings = summary.rows.iter().flat_map(|row| &row.setup).flat_map(|setup| &setup.settings);
+    summary.rows.iter().any(|row| row.strategy() == Some("digest"))
+        || summary.invocation.command.contains("cluster.age")
+        || !is_built_in && settings.any(|setting| setting.starts_with("cluster.age="))
 }
 
 /// Whether the nodes report crashes, but the scenario has neither its own nor a crash round.
@@ -50,11 +91,8 @@ pub fn describe_clusters(clusters: &[&Conditions]) -> Vec<Fact> {
     if clusters.is_empty() {
         return Vec::new();
     }
-    let fidelities = distinct(clusters.iter().filter_map(|cluster| cluster.fidelity.clone())).join(" or ");
-    let kind_of = |cluster: &Conditions| kind_of_nodes(cluster, &fidelities);
-    let kinds = distinct(clusters.iter().map(|cluster| kind_of(cluster))).into_iter().filter_map(|kind| {
-        let of_kind: Vec<_> = clusters.iter().copied().filter(|cluster| kind_of(cluster) == kind).collect();
-        Some(format!("{} {kind}", cluster_sizes(&of_kind)?))
+    let kinds = distinct(clusters.iter().copied().map(kind_of_nodes)).into_iter().filter_map(|kind| {
+        nodes(&Vec::from_iter(clusters.iter().copied().filter(|cluster| kind_of_nodes(cluster) == kind)))
     });
     let programs = distinct(clusters.iter().filter_map(|cluster| cluster.program.clone()));
     let models = distinct(clusters.iter().filter_map(|cluster| cluster.model_of.clone()));
@@ -63,7 +101,7 @@ pub fn describe_clusters(clusters: &[&Conditions]) -> Vec<Fact> {
         Fact::new("cluster", kinds.collect::<Vec<_>>().join("; ")),
         Fact::new("network", network(clusters)),
         Fact::new("workload", workload(clusters)),
-        Fact::new("state", state(clusters)),
+        Fact::new("gossip", gossip(clusters)),
         Fact::new("values", value_files(clusters)),
         Fact::new("trace", distinct(clusters.iter().copied().filter_map(trace)).join("; ")),
         Fact::new("events", faults(clusters)),
@@ -82,26 +120,41 @@ pub(super) fn cluster_sizes(clusters: &[&Conditions]) -> Option<String> {
     range(clusters.iter().map(|cluster| cluster.nodes as f64), short_number)
 }
 
-fn is_real_time(cluster: &Conditions) -> bool {
-    !cluster.backend.has_virtual_time() && cluster.clock != Some(Clock::Stepped)
+/// An adjective for the nodes, and how their figures come about.
+fn kind_of_nodes(cluster: &Conditions) -> [&'static str; 2] {
+    if cluster.backend.has_virtual_time() {
+        ["simulated", "bytes and latency modeled"]
+    } else if cluster.is_real_time() {
+        ["real", "measured in real time"]
+    } else {
+        ["real", "bytes measured, latency modeled"]
+    }
 }
 
-fn kind_of_nodes(cluster: &Conditions, fidelities: &str) -> String {
-    if cluster.backend.has_virtual_time() {
-        let fidelity = if fidelities.is_empty() { String::new() } else { format!(", {fidelities} fidelity") };
-        return format!("simulated nodes{fidelity} (bytes and latency modeled)");
-    }
+/// Describes clusters with the same kind of nodes.
+fn nodes(clusters: &[&Conditions]) -> Option<String> {
+    let [kind, method] = kind_of_nodes(clusters.first()?);
+    let mut text = format!("{} {kind} nodes", cluster_sizes(clusters)?);
+    let agents = counted(clusters.iter().map(|cluster| cluster.agents), "agent", "agents");
+    text.extend(agents.map(|agents| format!(" on {agents}")));
+    text.extend(state(clusters).map(|size| format!(", {size} state each")));
 
-    let place = match cluster.agents {
-        0 => String::new(),
-        1 => " on 1 agent".to_owned(),
-        agents => format!(" on {agents} agents"),
-    };
-    if is_real_time(cluster) {
-        format!("real nodes{place}, real time (bytes and latency measured)")
-    } else {
-        "real nodes, stepped clock (bytes measured, latency modeled)".to_owned()
+    let fidelities = distinct(clusters.iter().filter_map(|cluster| cluster.fidelity.as_deref()));
+    if fidelities.contains(&"quic") {
+        text += &format!(", {} fidelity", fidelities.join(" or "));
     }
+    Some(format!("{text} ({method})"))
+}
+
+fn gossip(clusters: &[&Conditions]) -> String {
+    let all = clusters.iter().map(|cluster| cluster.gossip);
+    let peers = counted(all.clone().filter_map(|gossip| gossip.fanout), "peer", "peers");
+    let interval = range(all.clone().filter_map(|gossip| gossip.interval_seconds), time);
+    let suspicion = range(all.filter_map(|gossip| gossip.suspicion_seconds), time);
+
+    let mut parts = Vec::from_iter(peers.zip(interval).map(|(peers, time)| format!("{peers} every {time}")));
+    parts.extend(suspicion.map(|time| format!("dead after {time} of suspicion")));
+    parts.join("; ")
 }
 
 fn network(clusters: &[&Conditions]) -> String {
@@ -110,7 +163,7 @@ fn network(clusters: &[&Conditions]) -> String {
         |field: fn(&Network) -> &Vec<f64>| networks.iter().flat_map(move |network| field(network)).copied();
 
     let mut parts = Vec::new();
-    let real_time = clusters.iter().filter(|cluster| is_real_time(cluster));
+    let real_time = clusters.iter().filter(|cluster| cluster.is_real_time());
     let real = distinct(
         real_time.map(|cluster| if cluster.backend.has_hosts() { "real network" } else { "loopback" }),
     );
@@ -153,7 +206,7 @@ fn workload(clusters: &[&Conditions]) -> String {
     parts.extend(counted(workloads.clone().filter_map(|workload| workload.writers), "writer", "writers"));
 
     let kinds = distinct(workloads.clone().filter_map(|workload| match workload.values.as_str() {
-        "json" => Some("JSON values"),
+        "json" => Some("generated JSON"),
         "random" => Some("random values"),
         "file" => Some("values from a file"),
         "trace" => Some("recorded values"),
@@ -196,15 +249,9 @@ fn frequency(per_second: f64) -> String {
     format!("{}/{unit}", short_number(rounded))
 }
 
-/// The size of each node's data, and the history that its version numbers assume.
-fn state(clusters: &[&Conditions]) -> String {
-    let sizes = clusters.iter().map(|cluster| cluster.workload.state_bytes_per_node.unwrap_or(0.0));
-    let Some(size) = nonzero_range(sizes, bytes) else { return String::new() };
-
-    match range(clusters.iter().filter_map(|cluster| cluster.workload.age_seconds), age) {
-        Some(age) => format!("{size} per node, with an assumed history of {age} (cluster.age)"),
-        None => format!("{size} per node"),
-    }
+/// The size of each node's own data.
+fn state(clusters: &[&Conditions]) -> Option<String> {
+    nonzero_range(clusters.iter().map(|cluster| cluster.workload.state_bytes_per_node.unwrap_or(0.0)), bytes)
 }
 
 fn age(seconds: f64) -> String {
@@ -293,15 +340,17 @@ fn runs(summary: &Summary) -> Option<String> {
 
     let writes = counted(samples.clone().map(|samples| samples.writes), "write", "writes");
     let crashes = counted(samples.clone().map(|samples| samples.crashes), "crash", "crashes");
+    let crashes =
+        crashes.map(|count| if summary.has_crashes() { count } else { format!("then {count} while idle") });
     let counts: Vec<_> = writes.into_iter().chain(crashes).collect();
-    if !counts.is_empty() {
-        text += &format!(" ({})", counts.join(", "));
-    }
     if rows.len() > 1 {
-        text += " per row";
+        text += " each";
+    }
+    if !counts.is_empty() {
+        text += &format!(": {}", counts.join(", "));
     }
     if rows.iter().any(|row| row.samples.runs > 1) {
-        text += ", mean ± σ";
+        text += "; mean ± σ";
     }
     Some(text)
 }

@@ -5,7 +5,7 @@ use rumormill_results::{Difference, Status, Summary, format::NO_VALUE};
 
 use super::{Detail, Table};
 
-pub(super) fn table(summary: &Summary, detail: Detail) -> Option<Table> {
+pub(crate) fn table(summary: &Summary, detail: Detail) -> Option<Table> {
     let mut table = Table::new("first seed", ["difference", "tolerance", "agreement"]);
     for row in &summary.rows {
         let Some(Difference { reference, .. }) = row.differences.first() else { continue };
@@ -15,7 +15,7 @@ pub(super) fn table(summary: &Summary, detail: Detail) -> Option<Table> {
         table.heading(&format!("{} vs. {reference}", row.name()));
         for difference in &row.differences {
             if difference.allowed.is_some() || detail == Detail::AllMetrics {
-                table.row(&difference.metric.label(), cells(difference, mark));
+                table.row(&difference.metric.label(), None, cells(difference, mark));
             }
         }
     }

@@ -1,156 +1,151 @@
-//! The tables of a load test.
+//! The tables and the answer of a load test.
 
 use rumormill_protocol::units;
 use rumormill_results::{
-    LimitCause, Metric, Statistic, Status, Summary,
-    format::{distinct, write_rate, writes_per_second},
+    Bottleneck, LimitCause, LoadResult, Status, Summary,
+    format::{distinct, time, write_rate, writes_per_second},
     metric,
 };
 
 use super::{
-    Block, Card, Detail, Fact, Table,
-    extras::{cell, extras},
-    stages::RATE_COLUMNS,
+    Block, Detail, Fact, Priority, Table, Tone,
+    featured::{CONVERGENCE_P99, cell, heading, is_noteworthy},
 };
 
-const P99: Metric = metric::CONVERGENCE.at(Statistic::P99);
-
-/// Steps are listed only for a single test, or on request. The HTML report always has them.
+/// Several tests are compared in one table, and list their steps only on request.
 pub(super) fn blocks(summary: &Summary, detail: Detail) -> Vec<Block> {
-    let mut blocks = Vec::new();
-    for (index, test) in summary.load.iter().enumerate() {
-        if summary.load.len() == 1 {
-            blocks.push(Block::Table(step_table(summary, index)));
-        } else if detail == Detail::AllMetrics {
-            blocks.push(Block::Facts(vec![Fact::new("steps of", test.name())]));
-            blocks.push(Block::Table(step_table(summary, index)));
-        }
+    if summary.load.len() == 1 {
+        return steps(summary, 0);
     }
-    blocks.push(Block::Table(table(summary)));
 
-    let mut facts = Vec::new();
-    for limit in distinct(summary.load.iter().filter_map(|test| test.convergence_limit)) {
-        if limit > 1.0 {
-            facts.push(Fact::new(
-                "limit",
-                format!("{P99} <= {limit}s, twice the slowest p99 at a light load"),
-            ));
-        }
+    let causes = summary.load.iter().filter_map(|test| Some(Fact::new(test.name(), bottleneck(test)?)));
+    let mut blocks = vec![Block::Table(table(summary)), Block::Facts(causes.collect())];
+    if detail == Detail::AllMetrics {
+        blocks.extend(all_steps(summary));
     }
-    for (index, test) in summary.load.iter().enumerate() {
-        let errors = test.errors.iter().filter(|(_, count)| **count > 0);
-        let counts: Vec<_> = errors.map(|(name, count)| format!("{name} {count}")).collect();
-        if !counts.is_empty() {
-            facts.push(Fact::new(
-                test.name(),
-                format!("errors in {} writes: {}", units::count(test.writes), counts.join(", ")),
-            ));
-        }
-        facts.extend(first_failure(summary, index).filter(|_| summary.parameters().is_empty()));
-    }
-    blocks.push(Block::Facts(facts));
     blocks
+}
+
+pub(crate) fn all_steps(summary: &Summary) -> impl Iterator<Item = Block> {
+    summary.load.iter().enumerate().flat_map(|(index, test)| {
+        [vec![Block::Facts(vec![Fact::new("steps of", test.name())])], steps(summary, index)].concat()
+    })
 }
 
 /// Each test at its sustained rate.
 fn table(summary: &Summary) -> Table {
     let tests = summary.load.iter();
-    let reported = tests.clone().map(|test| summary.reported_step(test));
-    let sustained =
-        |metric| reported.clone().map(move |row| cell(row.filter(|row| row.status == Status::Pass)?, metric));
+    let names = tests.clone().map(|test| {
+        (&test.point, test.variant.as_str(), summary.reported_step(test).and_then(|row| row.cluster()))
+    });
+    let mut table = Table::with_variants(summary, &Vec::from_iter(names));
+
     let rates = tests.clone().map(|test| match test.is_conclusive() {
         true => Some(test.show_sustained()),
         false => (test.sustained > 0.0).then(|| test.show_sustained() + " !"),
     });
-
-    let names: Vec<_> = tests.clone().map(|test| (&test.point, test.variant.as_str())).collect();
-    let mut table = Table::with_variants(&names, &summary.warnings);
-    table.fidelity_column(reported.clone().map(|row| row?.cluster()));
     table.column(["sustained", "writes/s"], rates);
-    table.column(
-        ["highest", "passing"],
-        tests.clone().map(|test| (test.highest_passing > 0.0).then(|| write_rate(test.highest_passing))),
-    );
-    table.column(["convergence", "p99"], sustained(P99));
-    table.column(["bandwidth", "sent per node"], sustained(metric::BANDWIDTH));
-    table.column(
-        ["", "bottleneck"],
-        tests.clone().map(|test| test.status.is_valid().then(|| test.limited_by.to_string())),
-    );
-    table.column(["deliveries", "per CPU-s"], sustained(metric::DELIVERIES_PER_CPU));
-    table.caveat_columns(
-        reported.clone().map(|row| row.map_or((None, None), |row| (row.cluster(), row.not_checked))),
-    );
-    if tests.len() > 1 && summary.status >= Status::Fail {
-        table.column(["", "status"], tests.map(|test| Some(test.status.to_string())));
+    let highest =
+        tests.clone().map(|test| (test.highest_passing > 0.0).then(|| write_rate(test.highest_passing)));
+    table.column(["highest", "passing"], highest);
+
+    let passing =
+        tests.clone().map(|test| summary.reported_step(test).filter(|row| row.status == Status::Pass));
+    for metric in [CONVERGENCE_P99, metric::BANDWIDTH, metric::DELIVERIES_PER_CPU] {
+        table.ranked_column(
+            Priority::High,
+            heading(metric),
+            passing.clone().map(|row| cell(summary, row?, metric)),
+        );
+    }
+    for (line, test) in table.rows.iter_mut().zip(tests) {
+        line.tone = Some(Tone::from_passed(test.status == Status::Pass));
     }
     table
 }
 
-/// The last step at each rate of the test with this index.
-pub(crate) fn step_table(summary: &Summary, test: usize) -> Table {
+/// The last step at each rate of the test with this index, and every reason why one failed.
+fn steps(summary: &Summary, test: usize) -> Vec<Block> {
     let (steps, rows): (Vec<_>, Vec<_>) = summary.steps_by_rate(test).into_iter().unzip();
-    let percent = |fraction: f64| format!("{:.0}%", fraction * 100.0);
+    let mut table = Table::with_labels("offered/s", steps.iter().map(|step| write_rate(step.rate)));
 
-    let mut table = Table::with_labels("offered", steps.iter().map(|step| write_rate(step.rate)));
-    for (metric, heading) in RATE_COLUMNS {
-        table.column(heading, rows.iter().map(|row| cell(row, metric)));
+    let durations = rows.iter().map(|row| Some(time(row.cluster()?.measured_seconds)));
+    table.ranked_column(Priority::High, ["", "duration"], durations);
+    let resources = [metric::BANDWIDTH, metric::UPLINK, metric::DOWNLINK];
+    for metric in [metric::DELIVERED, CONVERGENCE_P99].into_iter().chain(resources) {
+        table.ranked_column(
+            Priority::High,
+            heading(metric),
+            rows.iter().map(|row| cell(summary, row, metric)),
+        );
     }
-    table.column(["link", "use"], steps.iter().map(|step| step.link_utilization.map(percent)));
-    table.column(["CPU", "use"], steps.iter().map(|step| step.cpu_utilization.map(percent)));
+    let cpus = steps.iter().map(|step| step.cpu_utilization.map(units::percent));
+    table.ranked_column(Priority::High, ["busiest", "CPU"], cpus);
+    for metric in metric::DATA_LOSSES.into_iter().filter(|&metric| is_noteworthy(summary, metric)) {
+        table.ranked_column(
+            Priority::Low,
+            heading(metric),
+            rows.iter().map(|row| cell(summary, row, metric)),
+        );
+    }
 
-    for (metric, heading) in extras(&rows) {
-        if [metric::UNDELIVERED, metric::SUPERSEDED, metric::REJECTED_WRITES, metric::DIVERGED]
-            .contains(&metric)
-        {
-            table.column(heading, rows.iter().map(|row| cell(row, metric)));
+    let mut reasons = Vec::new();
+    for (line, step) in table.rows.iter_mut().zip(steps) {
+        line.tone = Some(Tone::from_passed(step.has_passed()));
+        line.is_best = summary.load[test].confirmed && summary.load[test].sustained == step.rate;
+        if !step.has_passed() {
+            reasons.push(Fact::new(
+                format!("fails at {}", writes_per_second(step.rate)),
+                step.problems.join("; "),
+            ));
         }
     }
-    table.column(["", "step"], rows.iter().map(|row| Some(row.status.to_string().to_lowercase())));
-    table
+    vec![Block::Table(table), Block::Facts(reasons)]
 }
 
-/// The key figures of a single test, or `None` if they need the table's caveats.
-pub(super) fn cards(summary: &Summary) -> Option<Vec<Card>> {
-    let [test] = &summary.load[..] else { return None };
-    let row = summary
-        .reported_step(test)
-        .filter(|_| test.is_comparable && test.errors.values().all(|count| *count == 0))?;
-    Some(vec![
-        Card::new(
-            "sustained writes/s",
-            test.show_sustained(),
-            format!("highest passing {}", write_rate(test.highest_passing)),
-        ),
-        Card::new("convergence p50", cell(row, metric::CONVERGENCE)?, format!("p99 {}", cell(row, P99)?)),
-        Card::new("bandwidth sent per node", cell(row, metric::BANDWIDTH)?, ""),
-        Card::new("bottleneck", test.limited_by.to_string(), ""),
-    ])
+/// What a step has to do to pass.
+pub(super) fn criteria(summary: &Summary) -> String {
+    let limits = summary.load.iter().filter_map(|test| test.convergence_limit).map(|limit| {
+        let origin = if limit > 1.0 { " (twice the slowest p99 at a light load)" } else { "" };
+        format!("{CONVERGENCE_P99} ≤ {}{origin}", time(limit))
+    });
+    let own = summary.load.iter().flat_map(|test| test.step_thresholds.iter().cloned());
+    distinct(limits.chain(own).chain(["no backlog grows".to_owned()])).join(", ")
 }
 
-pub(super) fn headlines(summary: &Summary) -> impl Iterator<Item = String> {
-    summary.load.iter().filter(|test| test.is_comparable && summary.parameters().is_empty()).filter_map(
-        |test| {
-            let bottleneck =
-                test.cause.as_ref().map_or("none up to --max-rate".to_owned(), LimitCause::to_string);
-            Some(format!(
-                "{} sustains {} writes/s for {} (highest passing: {}); bottleneck: {bottleneck}",
-                test.variant,
-                test.show_sustained(),
-                units::seconds(summary.reported_step(test)?.cluster()?.measured_seconds),
-                write_rate(test.highest_passing),
-            ))
-        },
-    )
+/// The title, if the tests have rates that can be taken at face value.
+pub(super) fn answer(summary: &Summary, nodes: &str) -> Option<String> {
+    let rate = |test: &LoadResult| test.show_sustained().replace('≥', "at least");
+    match &summary.load[..] {
+        all if all.iter().all(|test| test.sustained == 0.0) => {
+            Some(format!("No write rate passes on {nodes} nodes"))
+        }
+        all if all.iter().any(|test| !test.is_comparable) => None,
+        [test] => {
+            let limit = match (&test.cause, test.limited_by) {
+                (Some(LimitCause::Resource { resource, .. }), _) => format!(", limited by the {resource}"),
+                (_, Bottleneck::None | Bottleneck::Unknown) => String::new(),
+                (_, other) => format!(", limited by the {other}"),
+            };
+            let duration = time(summary.reported_step(test)?.cluster()?.measured_seconds);
+            Some(format!("{nodes} nodes sustain {} writes/s for {duration}{limit}", rate(test)))
+        }
+        [first, second] if first.point == second.point => {
+            let [first, second] =
+                [first, second].map(|test| format!("{} sustains {}", test.variant, rate(test)));
+            Some(format!("At {nodes} nodes, {first} writes/s and {second}"))
+        }
+        _ => None,
+    }
 }
 
-/// Why the lowest failing step above the sustained rate failed.
-fn first_failure(summary: &Summary, index: usize) -> Option<Fact> {
-    let test = &summary.load[index];
-    let mut steps = summary.steps_by_rate(index).into_iter();
-    let (step, _) = steps.find(|(step, _)| !step.has_passed() && step.rate > test.sustained)?;
-    Some(Fact::new(
-        &test.variant,
-        format!("fails at {}: {}", writes_per_second(step.rate), step.problems.join("; ")),
-    ))
+/// The margin and the bottleneck of a single test.
+pub(super) fn remark(test: &LoadResult) -> Option<String> {
+    let highest = writes_per_second(test.highest_passing);
+    Some(format!("The highest rate that passed is {highest}; {}.", bottleneck(test)?))
+}
+
+fn bottleneck(test: &LoadResult) -> Option<String> {
+    let cause = test.cause.as_ref().map_or("none up to --max-rate".to_owned(), LimitCause::to_string);
+    test.status.is_valid().then(|| format!("bottleneck: {cause}"))
 }

@@ -1,128 +1,105 @@
 //! The table of a comparison or a sweep, with one line per row.
 
-use std::collections::BTreeSet;
-
 use rumormill_protocol::units;
 use rumormill_results::{
-    Conditions, Metric, NotChecked, Parameter, Point, Row, Statistic, Status, Summary, Warning,
-    format::distinct, metric,
+    Conditions, Metric, Parameter, Point, Row, Status, Summary, format::distinct, metric,
 };
 
 use super::{
-    Table,
-    extras::{cell, extras, node_hours},
+    Cell, Priority, Table, Tone,
+    featured::{CONVERGENCE_P99, cell, featured, heading, main_metric, with_threshold},
     with_warning_markers,
 };
 
-const MAIN_COLUMNS: [(Metric, [&str; 2]); 4] = [
-    (metric::BANDWIDTH, ["bandwidth", "sent per node"]),
-    (metric::CONVERGENCE, ["convergence", "p50"]),
-    (metric::CONVERGENCE.at(Statistic::P99), ["convergence", "p99"]),
-    (metric::DETECTION, ["detection", "p50"]),
-];
-
-/// The columns that come first if the scenario crashes nodes.
-const CRASH_COLUMNS: [(Metric, [&str; 2]); 2] =
-    [(metric::DETECTION, ["detection", "p50"]), (metric::FALSE_POSITIVES, ["false", "positives"])];
-
 impl Table {
-    /// Starts a table whose rows are variants at sweep points, with their warning markers and parameter
-    /// values.
-    pub(super) fn with_variants(rows: &[(&Point, &str)], warnings: &[Warning]) -> Self {
-        let labels = rows
-            .iter()
-            .map(|(point, variant)| with_warning_markers(variant, &[point.row_name(variant)], warnings));
-        let mut table = Self::with_labels("variant", labels);
+    /// Starts a table of variants at sweep points, with the columns that tell them apart.
+    pub(super) fn with_variants(summary: &Summary, rows: &[(&Point, &str, Option<&Conditions>)]) -> Self {
+        let has_names = rows.len() == 1 || rows.iter().any(|(_, variant, _)| *variant != rows[0].1);
+        let labels = rows.iter().map(|(point, variant, _)| {
+            let name = if has_names { variant } else { "" };
+            with_warning_markers(name, &[point.row_name(variant)], &summary.warnings)
+        });
+        let mut table = Self::with_labels("", labels);
 
-        for parameter in Parameter::varied_by(rows.iter().map(|(point, _)| *point)) {
-            let key = rows[0].0.short_key(&parameter.key);
-
-            let values = rows.iter().map(|(point, _)| {
-                Some(parameter.label(&point.value(&parameter.key))).filter(|label| !label.is_empty())
-            });
-            table.column(["", if parameter.is_write_rate() { "writes/s" } else { key }], values);
+        let parameters = Parameter::varied_by(rows.iter().map(|(point, ..)| *point));
+        for parameter in &parameters {
+            let noun = if parameter.is_write_rate() { "writes/s".to_owned() } else { parameter.noun() };
+            let values = rows.iter().map(|(point, ..)| parameter.label(&point.value(&parameter.key)));
+            let heading = noun.rsplit_once(' ').unwrap_or(("", &noun));
+            table.column(heading.into(), values.map(|value| (!value.is_empty()).then_some(value)));
         }
-        table.end_key_columns();
+
+        // Both of these can follow from another parameter, such as the cluster size.
+        let backends = rows.iter().map(|(.., cluster)| Some((*cluster)?.backend.to_string())).collect();
+        let fidelities = rows.iter().map(|(.., cluster)| (*cluster)?.fidelity.clone()).collect();
+        let implied: [(_, Vec<_>); 2] = [("on", backends), ("fidelity", fidelities)];
+        for (key, cells) in implied {
+            if distinct(cells.iter().flatten()).len() > 1 && parameters.iter().all(|swept| swept.key != key) {
+                table.ranked_column(Priority::High, ["", key], cells);
+            }
+        }
         table
-    }
-
-    /// Appends each row's simulation fidelity, unless all rows agree or a sweep parameter already shows it.
-    pub(super) fn fidelity_column<'a>(&mut self, rows: impl Iterator<Item = Option<&'a Conditions>>) {
-        let cells: Vec<_> = rows.map(|cluster| cluster?.fidelity.clone()).collect();
-        if distinct(cells.iter().flatten()).len() > 1 && self.headings().all(|heading| heading != "fidelity")
-        {
-            self.column(["", "fidelity"], cells);
-        }
-    }
-
-    /// Marks the rows that may look cheap because they did less work: those without the state that other rows
-    /// carry, and libraries whose deliveries weren't checked.
-    pub(super) fn caveat_columns<'a>(
-        &mut self,
-        rows: impl Iterator<Item = (Option<&'a Conditions>, Option<NotChecked>)>,
-    ) {
-        let mut states = Vec::new();
-        let mut checks = Vec::new();
-        for (cluster, not_checked) in rows {
-            states.push(cluster.map(|cluster| cluster.workload.state_bytes_per_node));
-            let has_writes = cluster.is_some_and(|cluster| cluster.workload.writes_per_second > 0.0);
-            let is_unchecked = has_writes && not_checked == Some(NotChecked::NoChecksums);
-            checks.push(is_unchecked.then(|| "not checked".to_owned()));
-        }
-
-        if states.iter().flatten().any(Option::is_some) && states.iter().flatten().any(Option::is_none) {
-            let cells = states.into_iter().map(|state| Some(state?.map_or("none".to_owned(), units::bytes)));
-            self.column(["state", "per node"], cells);
-        }
-        self.column(["received", "values"], checks);
     }
 }
 
-pub(super) fn table(summary: &Summary) -> Table {
-    let rows = &summary.rows;
-    let variants: Vec<_> = rows.iter().map(|row| (&row.point, row.variant.as_str())).collect();
-    let mut table = Table::with_variants(&variants, &summary.warnings);
-    let backends = rows.iter().map(|row| Some(row.cluster()?.backend.to_string()));
-    if summary.is_simulated_by_default && distinct(backends.clone().flatten()).len() > 1 {
-        table.column(["", "backend"], backends);
+/// The table with all featured metrics.
+pub(crate) fn full_table(summary: &Summary) -> Table {
+    let mut metrics = featured(summary);
+    if let Some(median) = metrics.iter().position(|metric| *metric == metric::CONVERGENCE) {
+        metrics.insert(median + 1, CONVERGENCE_P99);
     }
-    table.fidelity_column(rows.iter().map(Row::cluster));
+    table(summary, &Vec::from_iter(&summary.rows), &distinct(metrics))
+}
 
-    let with_threshold: Vec<_> = summary
-        .parsed_thresholds()
-        .iter()
-        .map(|threshold| (threshold.metric(), threshold.metric().name()))
-        .collect();
-    let mut columns: Vec<(Metric, [&str; 2])> = Vec::new();
-    if summary.has_crashes() {
-        columns.extend(CRASH_COLUMNS);
-    }
-    columns.extend(MAIN_COLUMNS);
-    columns.extend(extras(&Vec::from_iter(rows)));
-    columns.extend(with_threshold.iter().map(|(metric, name)| (*metric, ["", name])));
+pub(crate) fn table(summary: &Summary, rows: &[&Row], metrics: &[Metric]) -> Table {
+    let variants: Vec<_> = rows.iter().map(|row| (&row.point, row.variant.as_str(), row.cluster())).collect();
+    let mut table = Table::with_variants(summary, &variants);
 
-    let mut shown = BTreeSet::new();
-    for (metric, heading) in columns.into_iter().filter(|(metric, _)| shown.insert(metric.name())) {
-        table.column(heading, rows.iter().map(|row| cell(row, metric)));
-        if metric == summary.ratio_metric.metric() {
-            table.column(["", "relative"], rows.iter().map(|row| row.relative.map(ratio)));
-        }
-        if metric == metric::FALSE_POSITIVES && summary.has(metric) {
-            table.column(["observed", "node-hours"], rows.iter().map(node_hours));
+    let main = main_metric(summary);
+    for &metric in metrics {
+        let priority = match metric {
+            _ if metric == main || with_threshold(summary).contains(&metric) => Priority::Required,
+            CONVERGENCE_P99 | metric::DETECTION => Priority::Low,
+            _ => Priority::High,
+        };
+        let largest = rows.iter().map(|row| row.metrics.or_zero(metric)).fold(0.0, f64::max);
+        let cells = rows.iter().map(|row| {
+            let bar = (metric == main).then(|| row.metrics.or_zero(metric) / largest);
+            Some(Cell {
+                bar,
+                is_strong: metric == main && !summary.is_sweep(),
+                ..cell(summary, row, metric)?
+            })
+        });
+        table.ranked_column(priority, heading(metric), cells);
+
+        if metric == summary.ratio_metric.metric() && summary.cheapest_passing.is_none() {
+            table.ranked_column(
+                Priority::High,
+                ["", "relative"],
+                rows.iter().map(|row| row.relative.map(ratio)),
+            );
         }
     }
-    table.caveat_columns(rows.iter().map(|row| (row.cluster(), row.not_checked)));
-    if rows.iter().any(|row| row.status >= Status::Fail) {
-        table.column(["", "status"], rows.iter().map(|row| Some(row.status.to_string())));
+    table.column(
+        ["", "status"],
+        rows.iter().map(|row| (!row.status.is_valid()).then(|| row.status.to_string())),
+    );
+
+    for (line, row) in table.rows.iter_mut().zip(rows) {
+        line.tone = (row.status != Status::Ok).then(|| Tone::from_passed(row.status == Status::Pass));
+        line.is_best = summary.is_cheapest(row);
     }
     table
 }
 
 /// Three significant digits, however small the ratio is.
-fn ratio(ratio: f64) -> String {
+pub(crate) fn ratio(ratio: f64) -> String {
     if ratio > 0.0 && ratio < 0.1 {
         format!("{ratio:.*}×", (2.0 - ratio.log10().floor()).min(9.0) as usize)
-    } else {
+    } else if ratio < 1_000.0 {
         units::significant(ratio) + "×"
+    } else {
+        units::count(ratio.round() as u64) + "×"
     }
 }

@@ -1,21 +1,15 @@
 //! Throughput and latency in each `[[stage]]` of a scenario.
 
 use rumormill_protocol::Unit;
-use rumormill_results::{Metric, Statistic, Summary, format::time, metric};
+use rumormill_results::{RatioMetric, Summary, format::time, metric};
 
-use super::Table;
+use super::{
+    Priority, Table,
+    featured::{CONVERGENCE_P99, heading},
+};
 
-/// What a table shows of one write rate.
-pub(super) const RATE_COLUMNS: [(Metric, [&str; 2]); 5] = [
-    (metric::DELIVERED, ["delivered", "writes/s"]),
-    (metric::WRITES, ["", "writes"]),
-    (metric::CONVERGENCE, ["convergence", "p50"]),
-    (metric::CONVERGENCE.at(Statistic::P99), ["convergence", "p99"]),
-    (metric::BANDWIDTH, ["bandwidth", "sent per node"]),
-];
-
-/// `None` without stages. Sweeps have them only in `summary.json`.
-pub(super) fn table(summary: &Summary) -> Option<Table> {
+/// `None` without stages. Sweeps have them only in `summary.json`, and in a catch-up they only stop the writes.
+pub(crate) fn table(summary: &Summary) -> Option<Table> {
     let mut labels = Vec::new();
     let mut stages = Vec::new();
     for row in &summary.rows {
@@ -29,15 +23,22 @@ pub(super) fn table(summary: &Summary) -> Option<Table> {
         }
     }
 
-    if stages.is_empty() || summary.is_sweep() {
+    if stages.is_empty() || summary.is_sweep() || summary.ratio_metric != RatioMetric::Bandwidth {
         return None;
     }
 
     let is_repeated = summary.rows.iter().any(|row| row.samples.runs > 1);
-    let mut table = Table::with_labels(if is_repeated { "stage, first seed" } else { "stage" }, labels);
+    let mut table = Table::with_labels(if is_repeated { "stage, run 1" } else { "stage" }, labels);
     table.column(["", "length"], stages.iter().map(|stage| Some(time(stage.seconds))));
-    for (metric, heading) in [(metric::OFFERED, ["offered", "writes/s"])].into_iter().chain(RATE_COLUMNS) {
-        table.column(heading, stages.iter().map(|stage| Some(stage.metrics.get(metric)?.show(metric.unit))));
+    for (metric, priority) in [
+        (metric::OFFERED, Priority::Required),
+        (metric::DELIVERED, Priority::High),
+        (metric::CONVERGENCE, Priority::Low),
+        (CONVERGENCE_P99, Priority::High),
+        (metric::BANDWIDTH, Priority::High),
+    ] {
+        let cells = stages.iter().map(|stage| Some(stage.metrics.get(metric)?.show(metric.unit)));
+        table.ranked_column(priority, heading(metric), cells);
     }
 
     let recoveries = stages.iter().map(|stage| match stage.metrics.get(metric::BACKLOG_RECOVERY) {

@@ -1,9 +1,7 @@
 //! A table of formatted values, independent of the output format.
 
-use std::collections::BTreeMap;
-
-use rumormill_protocol::printable;
-use rumormill_results::format::NO_VALUE;
+use rumormill_protocol::{Unit, printable};
+use rumormill_results::{Value, format::NO_VALUE};
 
 /// Rows of a label and one cell per column. Control characters are escaped on entry, because names come from
 /// files.
@@ -11,89 +9,165 @@ use rumormill_results::format::NO_VALUE;
 pub struct Table {
     /// The heading of the labels.
     pub(crate) title: String,
-    /// The upper and the lower line of each column's heading.
-    pub(crate) columns: Vec<[String; 2]>,
-    /// The number of leading columns that identify a row together with its label.
-    pub(crate) keys: usize,
-    /// A row without cells is a section heading.
-    pub(crate) rows: Vec<(String, Vec<String>)>,
-    /// The colored rows, by index.
-    pub(crate) tones: BTreeMap<usize, Tone>,
+    pub(crate) columns: Vec<Column>,
+    pub(crate) rows: Vec<TableRow>,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Column {
+    /// The upper and the lower line.
+    pub(crate) heading: [String; 2],
+    pub(crate) priority: Priority,
+}
+
+/// How much a column matters when a terminal is too narrow for all of them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Priority {
+    Low,
+    High,
+    Required,
+}
+
+/// A row, or a section heading if it has no cells.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct TableRow {
+    pub(crate) label: String,
+    pub(crate) cells: Vec<Cell>,
+    /// Decides the symbol before the label.
+    pub(crate) tone: Option<Tone>,
+    /// Whether this row is the answer.
+    pub(crate) is_best: bool,
+}
+
+/// A formatted value.
+#[derive(Clone, Debug, Default)]
+pub struct Cell {
+    /// The value.
+    pub text: String,
+    /// Its uncertainty, such as `±2%`, which may be dropped to save space.
+    pub spread: String,
+    /// A detail that only HTML shows.
+    pub tooltip: Option<String>,
+    /// Its color.
+    pub tone: Option<Tone>,
+    /// Whether it is the main figure of its row.
+    pub is_strong: bool,
+    /// The length of a bar next to it, from 0 to 1.
+    pub bar: Option<f64>,
+    /// A plot of the value, which only HTML shows.
+    pub interval: Option<Interval>,
+}
+
+/// A change with its confidence interval, as positions from 0 to 1. No change is at 0.5.
+#[derive(Clone, Copy, Debug)]
+pub struct Interval {
+    /// The measured change.
+    pub estimate: f64,
+    /// The ends of the interval.
+    pub ends: [f64; 2],
+    /// The range of changes that are too small to matter.
+    pub tolerated: [f64; 2],
 }
 
 /// The meaning of a color, in order of urgency.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Tone {
-    /// An improvement.
+    /// A success or an improvement.
     Good,
-    /// An uncertain finding.
+    /// Something uncertain.
     Warning,
-    /// A regression.
+    /// A failure or a regression.
     Bad,
+}
+
+impl Tone {
+    pub(crate) const fn from_passed(passed: bool) -> Self {
+        if passed { Self::Good } else { Self::Bad }
+    }
+
+    /// Says the same without color.
+    pub(crate) const fn symbol(self) -> &'static str {
+        match self {
+            Self::Good => "✓",
+            Self::Warning => "?",
+            Self::Bad => "✗",
+        }
+    }
+}
+
+impl Cell {
+    /// A value with its standard deviation.
+    pub fn measured(value: Value, unit: Unit) -> Self {
+        Self { spread: value.show_stddev(unit), ..value.show(unit).into() }
+    }
+}
+
+impl From<String> for Cell {
+    fn from(text: String) -> Self {
+        Self { text: printable(&text), ..Self::default() }
+    }
+}
+
+impl Column {
+    /// The heading on one line.
+    pub(crate) fn name(&self) -> String {
+        self.heading.join(" ").trim().to_owned()
+    }
 }
 
 impl Table {
     /// Creates an empty table with one-line headings.
-    pub fn new(title: &str, columns: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
-        let columns = columns.into_iter().map(|column| [String::new(), printable(column.as_ref())]).collect();
-        Self { title: printable(title), columns, ..Self::default() }
+    pub fn new(title: &str, headings: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
+        let headings = headings.into_iter().map(|heading| ["", heading.as_ref()].map(printable));
+        let columns = headings.map(|heading| Column { heading, priority: Priority::Required }).collect();
+        Self { title: printable(title), columns, rows: Vec::new() }
     }
 
     /// Creates a table with only the labels of its rows, to be filled column by column.
     pub fn with_labels(title: &str, labels: impl IntoIterator<Item = String>) -> Self {
-        let rows = labels.into_iter().map(|label| (printable(&label), Vec::new())).collect();
-        Self { title: printable(title), rows, ..Self::default() }
+        let rows =
+            labels.into_iter().map(|label| TableRow { label: printable(&label), ..TableRow::default() });
+        Self { title: printable(title), columns: Vec::new(), rows: rows.collect() }
     }
 
     /// Appends a column with one cell per row, unless no row has a value.
     pub fn column(&mut self, heading: [&str; 2], cells: impl IntoIterator<Item = Option<String>>) {
+        self.ranked_column(Priority::Required, heading, cells);
+    }
+
+    /// Like [`column`](Self::column), for one that a terminal may omit.
+    pub(crate) fn ranked_column(
+        &mut self,
+        priority: Priority,
+        heading: [&str; 2],
+        cells: impl IntoIterator<Item = Option<impl Into<Cell>>>,
+    ) {
         let cells: Vec<_> = cells.into_iter().collect();
         assert_eq!(cells.len(), self.rows.len(), "a column has a cell for each row");
         if cells.iter().all(Option::is_none) {
             return;
         }
 
-        self.columns.push(heading.map(printable));
-        for ((_, row), cell) in self.rows.iter_mut().zip(cells) {
-            row.push(printable(cell.as_deref().unwrap_or(NO_VALUE)));
+        self.columns.push(Column { heading: heading.map(printable), priority });
+        for (row, cell) in self.rows.iter_mut().zip(cells) {
+            row.cells.push(cell.map_or_else(|| NO_VALUE.to_owned().into(), Into::into));
         }
-    }
-
-    /// Declares that the columns so far identify a row, so that a continuation of the table repeats them.
-    pub const fn end_key_columns(&mut self) {
-        self.keys = self.columns.len();
     }
 
     /// Appends a section heading.
     pub fn heading(&mut self, heading: &str) {
-        self.rows.push((printable(heading), Vec::new()));
+        self.rows.push(TableRow { label: printable(heading), ..TableRow::default() });
     }
 
-    /// Appends a row with one cell per column.
-    pub fn row(&mut self, label: &str, cells: Vec<String>) {
+    /// Appends a row with one cell per column, and the symbol of its tone before the label.
+    pub fn row(&mut self, label: &str, tone: Option<Tone>, cells: impl IntoIterator<Item = impl Into<Cell>>) {
+        let cells: Vec<_> = cells.into_iter().map(Into::into).collect();
         assert_eq!(cells.len(), self.columns.len(), "a row has a cell for each column");
-        self.rows.push((printable(label), cells.iter().map(|cell| printable(cell)).collect()));
-    }
-
-    /// Appends a row in the color of its tone, with a matching symbol before its label.
-    pub fn finding(&mut self, label: &str, tone: Option<Tone>, cells: Vec<String>) {
-        let symbol = match tone {
-            Some(Tone::Good) => '✓',
-            Some(Tone::Warning) => '?',
-            Some(Tone::Bad) => '✗',
-            None => '·',
-        };
-        self.tones.extend(tone.map(|tone| (self.rows.len(), tone)));
-        self.row(&format!("{symbol} {label}"), cells);
+        self.rows.push(TableRow { label: printable(label), cells, tone, is_best: false });
     }
 
     /// Whether the table has no rows.
     pub const fn is_empty(&self) -> bool {
         self.rows.is_empty()
-    }
-
-    /// Each column's heading on one line.
-    pub(crate) fn headings(&self) -> impl Iterator<Item = String> {
-        self.columns.iter().map(|lines| lines.join(" ").trim().to_owned())
     }
 }

@@ -1,9 +1,19 @@
-//! Titles that say what was measured.
+//! The title of a result, which answers its question if the measurements allow that.
 
-use rumormill_protocol::text::list;
-use rumormill_results::{Conditions, Parameter, RatioMetric, Summary, format::distinct, last_key_segment};
+use rumormill_protocol::{text::list, units};
+use rumormill_results::{
+    Conditions, Metric, Parameter, Row, Status, Summary,
+    format::{distinct, write_rate},
+    metric,
+};
 
-use super::conditions::cluster_sizes;
+use super::{
+    checks::errors,
+    conditions::cluster_sizes,
+    featured::{NOTICEABLE_FRACTION, featured, main_metric},
+    load,
+    rows::ratio,
+};
 
 /// The scenario names that a command gets by default, and that say nothing.
 const DEFAULT_NAMES: [&str; 4] = ["compare", "diff", "load", "run"];
@@ -11,7 +21,7 @@ const DEFAULT_NAMES: [&str; 4] = ["compare", "diff", "load", "run"];
 /// Further variants are only counted.
 const NAMED_VARIANTS_MAX: usize = 4;
 
-/// A title such as "Crash detection with delta on 100 nodes, by loss (crash)". `subject` is its first words.
+/// A description such as "Sweep of delta on 100 nodes, by fanout (crash)". `subject` is its first words.
 pub fn title(
     subject: &str,
     variants: &[&str],
@@ -19,14 +29,13 @@ pub fn title(
     parameters: &[Parameter],
     scenario: &str,
 ) -> String {
-    let Some(nodes) = cluster_sizes(clusters) else { return scenario.to_owned() };
+    let Some(nodes) = cluster_sizes(clusters) else { return format!("{subject} {scenario}") };
     let names = distinct(variants.iter().map(|name| (*name).to_owned()));
     let names =
         if names.len() > NAMED_VARIANTS_MAX { format!("{} variants", names.len()) } else { list(&names) };
     let mut title = format!("{subject} {names} on {nodes} nodes");
 
-    let keys = parameters.iter().map(|parameter| last_key_segment(&parameter.key).to_owned());
-    let keys: Vec<_> = keys.filter(|key| key != "nodes").collect();
+    let keys: Vec<_> = parameters.iter().map(Parameter::noun).filter(|key| key != "nodes").collect();
     if !keys.is_empty() {
         title += &format!(", by {}", list(&keys));
     }
@@ -36,20 +45,144 @@ pub fn title(
     title
 }
 
+/// The answer if there is a trustworthy one, and otherwise a description.
 pub(super) fn describe(summary: &Summary) -> String {
-    let subject = if !summary.load.is_empty() {
-        "Sustained write rate of"
-    } else if summary.has_crashes() {
-        "Crash detection with"
-    } else if summary.ratio_metric == RatioMetric::CatchUpBytes {
-        "Catch-up cost of"
-    } else if summary.rows.iter().any(|row| row.samples.writes > 0) {
-        "Bandwidth and latency of"
-    } else {
-        "Membership traffic of"
+    let subject = match summary.status {
+        Status::Invalid => "Invalid result for",
+        Status::Stopped => "Stopped early: partial result for",
+        _ if !summary.load.is_empty() => "Load test of",
+        _ if summary.is_sweep() => "Sweep of",
+        _ => "Comparison of",
     };
-
     let variants: Vec<_> = summary.rows.iter().map(|row| row.variant.as_str()).collect();
+    let description =
+        title(subject, &variants, &summary.conditions(), &summary.parameters(), &summary.scenario);
+    if !summary.status.is_valid() || summary.is_diff {
+        return description;
+    }
 
-    title(subject, &variants, &summary.conditions(), &summary.parameters(), &summary.scenario)
+    let title = answer(summary).unwrap_or(description);
+    let rows = summary.checked_rows();
+    let losses = errors(&rows, &[&metric::DATA_LOSSES[..], &[metric::UNDETECTED]].concat());
+    let mut values = featured(summary)
+        .into_iter()
+        .flat_map(|metric| rows.iter().filter_map(move |row| row.metrics.get(metric)));
+
+    if summary.rows.iter().any(|row| summary.is_cheapest(row)) {
+        // The cheapest row lost nothing.
+        title
+    } else if !losses.is_empty() {
+        format!("{title}, but {} {losses}", if rows.len() > 1 { "some rows have" } else { "ends with" })
+    } else if values.any(|value| value.is_lower_bound) {
+        format!("{title} (some figures are lower bounds)")
+    } else {
+        title
+    }
+}
+
+fn answer(summary: &Summary) -> Option<String> {
+    let clusters = summary.conditions();
+    let nodes = cluster_sizes(&clusters)?;
+    if !summary.load.is_empty() {
+        return load::answer(summary, &nodes);
+    }
+
+    let metric = main_metric(summary);
+    let idle = if summary.has(metric::OFFERED) || summary.has(metric::CONVERGENCE) { "" } else { "idle " };
+    let has_events = clusters.iter().any(|cluster| !cluster.faults.is_empty());
+    let events = if has_events { " with faults or churn" } else { "" };
+    let at = format!("At {nodes} {idle}nodes{}", if metric == metric::BANDWIDTH { events } else { "" });
+
+    if summary.cheapest_passing.is_some() {
+        let Some(row) = summary.rows.iter().find(|row| summary.is_cheapest(row)) else {
+            return Some("No setting passes without losing data or missing a crash".to_owned());
+        };
+        let name = summary.row_label(row, &summary.parameters());
+        return Some(format!("Cheapest passing setting: {name}, at {}", amount(row, metric::BANDWIDTH)?));
+    }
+
+    // A comparison that only crashes nodes asks about detection.
+    if let Some(headline) =
+        summary.headline.as_ref().filter(|_| metric != metric::DETECTION || idle.is_empty())
+    {
+        let ending = if metric == metric::CATCH_UP_BYTES { " to catch up" } else { events };
+        let [subject, baseline] = [&headline.subject, &headline.baseline].map(|name| gossip(name));
+        let ratio = ratio(headline.ratio);
+        return Some(format!(
+            "At {nodes} {idle}nodes, {subject} sends {ratio} as much as {baseline}{ending}"
+        ));
+    }
+
+    match (&summary.rows[..], &summary.parameters()[..]) {
+        ([row], _) => Some(format!("{at}, {}", claim(row, metric, &amount(row, metric)?))),
+        (rows, []) => {
+            let row = rows.iter().find(|row| summary.is_lowest(row, metric))?;
+            let rank = if metric.is_latency() { "fastest" } else { "lowest" };
+            Some(format!("{at}, {}, the {rank} of {}", claim(row, metric, &amount(row, metric)?), rows.len()))
+        }
+        (rows, [axis]) if axis.is_numeric() && !summary.has_variants() => {
+            let row_at = |value: &String| rows.iter().find(|row| row.point.value(&axis.key) == *value);
+            let first = row_at(axis.values.first()?)?;
+            let last = row_at(axis.values.last()?)?;
+            let range = format!("{} to {}", amount(first, metric)?, amount(last, metric)?);
+            let [from, to] = [first, last].map(|row| axis.phrase(&row.point));
+            Some(format!("From {from} to {to}, {}", claim(first, metric, &range)))
+        }
+        _ => None,
+    }
+}
+
+fn amount(row: &Row, metric: Metric) -> Option<String> {
+    Some(row.metrics.valid(metric)?.show(metric.unit).replace('>', "more than"))
+}
+
+/// Says that a row's main metric has this `amount`.
+fn claim(row: &Row, metric: Metric, amount: &str) -> String {
+    let name = if row.strategy() == Some(&row.variant) { gossip(&row.variant) } else { row.variant.clone() };
+    match metric {
+        metric::DETECTION => format!("{name} detects a crash in a median of {amount}"),
+        metric::CATCH_UP => format!("{name} catches up after a partition in a median of {amount}"),
+        metric::CATCH_UP_BYTES => format!("{name} needs a median of {amount} per node to catch up"),
+        metric::JOIN_PROPAGATION => format!("{name} spreads a join in a median of {amount}"),
+        metric::BOOT => format!("{name} forms the cluster in {amount}"),
+        _ => format!("{name} sends an average of {amount} per node"),
+    }
+}
+
+fn gossip(strategy: &str) -> String {
+    format!("{} gossip", if strategy == "full" { "full-state" } else { strategy })
+}
+
+/// A sentence or two that put the answer in perspective.
+pub(super) fn remark(summary: &Summary) -> Option<String> {
+    if let [test] = &summary.load[..] {
+        return load::remark(test);
+    }
+    if let [row] = &summary.rows[..] {
+        let [cluster, busiest] =
+            [metric::BANDWIDTH_CLUSTER, metric::BANDWIDTH_NODE_MAX].map(|of| amount(row, of));
+        let traffic =
+            format!("The whole cluster sends {}, and its busiest node averages {}.", cluster?, busiest?);
+        return Some(traffic + &shortfall(row).unwrap_or_default());
+    }
+
+    let Some(cheapest) = summary.rows.iter().find(|row| summary.is_cheapest(row)) else {
+        let changed = units::percent(summary.headline.as_ref()?.changed_fraction_per_second);
+        return Some(format!("{changed} of the state changes per second."));
+    };
+    let bandwidth = |row: &Row| row.metrics.get(metric::BANDWIDTH).unwrap_or_default();
+    let others = summary.rows.iter().filter(|row| row.status == Status::Pass && !summary.is_cheapest(row));
+    let next = others.min_by(|left, right| bandwidth(left).number.total_cmp(&bandwidth(right).number))?;
+    let is_close = !bandwidth(cheapest).is_clearly_below(&bandwidth(next)) && !next.metrics.has_lost_data();
+    is_close.then(|| {
+        format!("The runner-up ({}) is within the noise.", summary.row_label(next, &summary.parameters()))
+    })
+}
+
+/// The delivered write rate, if it is noticeably lower than the offered one.
+fn shortfall(row: &Row) -> Option<String> {
+    let delivered = row.metrics.exact(metric::DELIVERED)?;
+    let offered = row.metrics.exact(metric::OFFERED)?;
+    (delivered < offered * (1.0 - NOTICEABLE_FRACTION))
+        .then(|| format!(" It delivers {} of {} writes/s.", write_rate(delivered), write_rate(offered)))
 }

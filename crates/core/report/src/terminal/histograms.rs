@@ -1,40 +1,58 @@
-//! A histogram as rows of bars.
+//! The main histograms side by side, made of block characters.
 
-use rumormill_protocol::{text::width, units};
-use rumormill_results::Histogram;
+use rumormill_protocol::text::width;
+use rumormill_results::{Histogram, Histograms, Metric, metric};
 
-use super::bars::bar;
+use super::Palette;
 use crate::{
-    distribution::{Distribution, bins, log_scale, range},
-    scale::Scale,
+    distribution::{MAIN_HISTOGRAMS, bins, shared_scale},
+    scale::{Scale, tick_label},
 };
 
-const BINS: usize = 5;
+/// The size of a histogram, in characters.
+const COLUMNS: usize = 24;
+const LINES: usize = 4;
+const GAP: &str = "    ";
+const EIGHTHS: [char; 9] = [' ', '▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'];
 
-pub(super) fn render(distribution: Distribution, histogram: &Histogram, line_width: usize) -> String {
-    let range = range([histogram]).unwrap_or(0.0..0.0);
-    let scale = log_scale(&range).unwrap_or(Scale::Linear(range.start, range.end));
+pub(super) fn render(histograms: &Histograms, line_width: usize, palette: Palette) -> String {
+    let drawn = MAIN_HISTOGRAMS.into_iter().filter_map(|metric| Some(draw(metric, histograms.get(metric)?)));
+    let abreast = (line_width + GAP.len()) / (COLUMNS + GAP.len());
 
-    let mut rows: Vec<(String, u64)> = Vec::new();
-    for bin in bins(histogram, scale, BINS) {
-        let label = format!("≤ {}", distribution.unit().show(bin.up_to));
-        // Merge bins whose upper bounds round to the same label.
-        match rows.last_mut().filter(|(last, _)| *last == label) {
-            Some((_, samples)) => *samples += bin.samples,
-            None => rows.push((label, bin.samples)),
+    let mut text = String::new();
+    for group in Vec::from_iter(drawn).chunks(abreast.max(1)) {
+        for index in 0..LINES + 2 {
+            let style = match index {
+                0 => palette.plain().bold(),
+                1..=LINES => palette.plain().cyan(),
+                _ => palette.plain().dim(),
+            };
+            let parts: Vec<_> = group.iter().map(|lines| format!("{:COLUMNS$}", lines[index])).collect();
+            text += &format!("{}\n", style.apply_to(parts.join(GAP).trim_end()));
         }
     }
-
-    let samples_max = rows.iter().map(|(_, samples)| *samples).max().unwrap_or(0).max(1);
-    let label_width = rows.iter().map(|(label, _)| width(label)).max().unwrap_or(0);
-    let count_width = width(&units::count(samples_max));
-
-    let mut text = format!("{} (n = {})\n", distribution.title(), units::count(histogram.count()));
-    for (label, samples) in rows {
-        let prefix = format!("  {label:<label_width$}  {:>count_width$} ", units::count(samples));
-        let room = line_width.saturating_sub(width(&prefix));
-        let line = prefix + &bar(samples as f64 / samples_max as f64, room);
-        text += &format!("{}\n", line.trim_end());
-    }
     text
+}
+
+/// The title, the lines of the bars and the axis.
+fn draw(metric: Metric, histogram: &Histogram) -> Vec<String> {
+    let [lowest, highest] = [0.0, 1.0].map(|end| histogram.quantile(end) as f64 / metric.histogram_scale());
+    let scale = match shared_scale(metric, &[histogram]) {
+        Scale::Linear(..) => Scale::Linear(0.9 * lowest, highest).rounded(),
+        logarithmic => logarithmic.rounded(),
+    };
+    let title = if metric == metric::BANDWIDTH { "bandwidth per node" } else { metric.base_name };
+    let mut lines = vec![format!("{title}{}", scale.note())];
+
+    let bins = bins(metric, histogram, scale, COLUMNS);
+    let tallest = bins.iter().copied().fold(1, u64::max) as f64;
+    let heights = bins.iter().map(|&samples| (samples as f64 / tallest * (8 * LINES) as f64).ceil() as usize);
+    for line in (0..LINES).rev() {
+        lines.push(heights.clone().map(|eighths| EIGHTHS[eighths.saturating_sub(8 * line).min(8)]).collect());
+    }
+
+    let [low, high] = [0.0, 1.0].map(|end| tick_label(metric.unit, scale.value(end)));
+    lines
+        .push(format!("{low} {} {high}", "─".repeat(COLUMNS.saturating_sub(width(&low) + width(&high) + 2))));
+    lines
 }

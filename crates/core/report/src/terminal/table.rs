@@ -1,93 +1,146 @@
-//! Terminal tables. Columns that don't fit wrap into a second table below.
+//! Terminal tables, which shed their least important parts until they fit.
 
-use console::Style;
 use rumormill_protocol::text::{paragraph, width};
 
-use super::paint;
-use crate::layout::{Table, Tone};
+use super::{Palette, paint};
+use crate::layout::{Cell, Priority, Table, TableRow, Tone};
 
-const GAP: usize = 2;
-/// Long labels wrap to keep the columns together, but never below this width.
+const GAP: &str = "  ";
+/// Long labels wrap before any column is dropped, but never below this width.
 const WRAPPED_LABEL_MIN: usize = 32;
+/// Bars use the space that is left, if that is within these limits.
+const BAR_COLUMNS: [usize; 2] = [4, 12];
 
-/// Renders a table within `line_width` columns. Each continuation repeats the labels and the key columns.
+/// Renders a table for `line_width` columns, without colors.
 pub fn table(table: &Table, line_width: usize) -> String {
-    render(table, line_width, false)
+    render(table.clone(), line_width, Palette { has_color: false })
 }
 
-pub(super) fn render(table: &Table, line_width: usize, has_color: bool) -> String {
-    let widths: Vec<_> = (0..table.columns.len()).map(|column| GAP + column_width(table, column)).collect();
-    let indent = if table.rows.iter().any(|(_, cells)| cells.is_empty()) { "  " } else { "" };
-
-    let room = line_width.saturating_sub(widths.iter().sum()).max(WRAPPED_LABEL_MIN);
-    let mut label_width = width(&table.title);
-    let mut labels = Vec::new();
-    for (label, cells) in &table.rows {
-        if cells.is_empty() {
-            labels.push(paragraph(line_width, "", label));
-        } else {
-            let wrapped = paragraph(room, indent, label);
-            label_width = wrapped.lines().map(width).fold(label_width, usize::max);
-            labels.push(wrapped);
+/// To make the table fit, this drops constant columns, then the spreads, and then other columns by priority.
+pub(super) fn render(mut table: Table, line_width: usize, palette: Palette) -> String {
+    let mut notes = Vec::new();
+    let mut hidden = Vec::new();
+    let room = loop {
+        let needed = draw(&table, WRAPPED_LABEL_MIN, 0, palette).width;
+        if needed <= line_width {
+            break line_width - needed;
         }
-    }
 
-    let mut parts = Vec::new();
-    for columns in split(&widths, table.keys, line_width.saturating_sub(label_width)) {
-        let line = |label: &str, cells: &[String]| {
-            let mut line = format!("{label:label_width$}");
-            line.extend(
-                columns
-                    .iter()
-                    .filter_map(|&column| Some(format!("{:>1$}", cells.get(column)?, widths[column]))),
-            );
-            line.trim_end().to_owned() + "\n"
+        let priority = |&column: &usize| table.columns[column].priority;
+        let optional = (0..table.columns.len()).rev().filter(|column| priority(column) < Priority::Required);
+        let is_constant = |&column: &usize| {
+            table.rows.len() > 1
+                && cells(&table, column).all(|cell| cell.text == table.rows[0].cells[column].text)
         };
-
-        let mut text = String::new();
-        let [upper, lower] = [0, 1]
-            .map(|index| table.columns.iter().map(|heading| heading[index].clone()).collect::<Vec<_>>());
-        if columns.iter().any(|&column| !upper[column].is_empty()) {
-            text += &line("", &upper);
+        if let Some(column) = optional.clone().find(is_constant) {
+            let value = table.rows[0].cells[column].text.clone();
+            notes.push(format!("Every row has {} {value}.", remove_column(&mut table, column)));
+        } else if table.rows.iter().flat_map(|row| &row.cells).any(|cell| !cell.spread.is_empty()) {
+            table.rows.iter_mut().flat_map(|row| &mut row.cells).for_each(|cell| cell.spread.clear());
+        } else if let Some(column) = optional.min_by_key(priority) {
+            hidden.insert(0, remove_column(&mut table, column));
+        } else {
+            break 0;
         }
-        text += &line(&table.title, &lower);
-
-        for (index, (label, (_, cells))) in labels.iter().zip(&table.rows).enumerate() {
-            let style = match table.tones.get(&index) {
-                Some(Tone::Good) => Style::new().green(),
-                Some(Tone::Warning) => Style::new().yellow(),
-                Some(Tone::Bad) => Style::new().red().bold(),
-                None => Style::new(),
-            };
-
-            let mut lines = label.lines();
-            text += &paint(&line(lines.next().unwrap_or_default(), cells), &style.force_styling(has_color));
-            text.extend(lines.map(|rest| format!("  {rest}\n")));
-        }
-        parts.push(text);
+    };
+    if !hidden.is_empty() {
+        notes.push(format!("Only in the report: {}.", hidden.join(", ")));
     }
-    parts.join("\n")
+
+    let has_bars = table.rows.iter().flat_map(|row| &row.cells).any(|cell| cell.bar.is_some());
+    let bar_width = if has_bars && room > BAR_COLUMNS[0] { (room - 1).min(BAR_COLUMNS[1]) } else { 0 };
+    let label_room = WRAPPED_LABEL_MIN + if has_bars { 0 } else { room };
+    let notes = paragraph(line_width, "", &notes.join(" "));
+    draw(&table, label_room, bar_width, palette).text + &paint(notes.trim_end(), &palette.plain().dim())
 }
 
-/// The columns of each part. A part has at least one besides the keys, even if that is too wide.
-fn split(widths: &[usize], keys: usize, room: usize) -> Vec<Vec<usize>> {
-    let mut parts = Vec::new();
-    let mut part: Vec<usize> = (0..keys).collect();
-    for column in keys..widths.len() {
-        let used: usize = part.iter().map(|&shown| widths[shown]).sum();
-        if part.len() > keys && used + widths[column] > room {
-            parts.push(part.clone());
-            part.truncate(keys);
-        }
-        part.push(column);
+fn cells(table: &Table, column: usize) -> impl Iterator<Item = &Cell> {
+    table.rows.iter().filter_map(move |row| row.cells.get(column))
+}
+
+/// Returns the column's name.
+fn remove_column(table: &mut Table, column: usize) -> String {
+    for row in &mut table.rows {
+        row.cells.remove(column);
     }
-    parts.push(part);
+    table.columns.remove(column).name()
+}
+
+struct Drawn {
+    text: String,
+    /// The width without the section headings.
+    width: usize,
+}
+
+fn draw(table: &Table, label_room: usize, bar_width: usize, palette: Palette) -> Drawn {
+    let is_indented = table.rows.iter().any(|row| row.cells.is_empty() || row.tone.is_some());
+    let indent = if is_indented { GAP } else { "" };
+    let rows: Vec<_> = table.rows.iter().filter(|row| !row.cells.is_empty()).collect();
+    let labels: Vec<_> =
+        rows.iter().map(|row| paragraph(label_room - indent.len(), "", &row.label)).collect();
+    let label_width =
+        labels.iter().flat_map(|label| label.lines()).map(width).fold(width(&table.title), usize::max);
+
+    let mut lines = Vec::from(["", &table.title].map(|title| format!("{indent}{title:label_width$}")));
+    for (row, label) in rows.iter().zip(&labels) {
+        let symbol = row.tone.map_or(indent.to_owned(), |tone| format!("{} ", tone.symbol()));
+        let first = label.lines().next().unwrap_or_default();
+        lines.push(format!("{}{first:label_width$}", palette.tone(row.tone).apply_to(symbol)));
+    }
+    for column in 0..table.columns.len() {
+        let gap = if column > 0 || label_width > 0 { GAP } else { "" };
+        for (line, part) in lines.iter_mut().zip(draw_column(table, &rows, column, bar_width, palette)) {
+            *line += &format!("{gap}{part}");
+        }
+    }
+    let width =
+        console::measure_text_width(&lines[0]) + if rows.iter().any(|row| row.is_best) { 2 } else { 0 };
+
+    let mut bodies = lines.split_off(2).into_iter().zip(&labels);
+    lines.retain(|line| !line.trim().is_empty() && !rows.is_empty());
+    let mut text = paint(&lines.join("\n"), &palette.plain().bold());
+    for row in &table.rows {
+        if row.cells.is_empty() {
+            text += &paragraph(width.max(WRAPPED_LABEL_MIN), "", &row.label);
+        } else if let Some((line, label)) = bodies.next() {
+            text += &format!("{}{}\n", line.trim_end(), if row.is_best { " ←" } else { "" });
+            text.extend(label.lines().skip(1).map(|rest| format!("{indent}{GAP}{rest}\n")));
+        }
+    }
+    Drawn { text, width }
+}
+
+/// The two lines of a heading followed by the cells, all of the same width.
+fn draw_column(
+    table: &Table,
+    rows: &[&TableRow],
+    column: usize,
+    bar_width: usize,
+    palette: Palette,
+) -> Vec<String> {
+    let spread_width = cells(table, column).map(|cell| width(&cell.spread)).max().unwrap_or(0);
+    let mut parts = Vec::from(table.columns[column].heading.clone());
+    for (row, cell) in rows.iter().zip(cells(table, column)) {
+        let mark = if cell.tone == Some(Tone::Bad) && !palette.has_color { "✗ " } else { "" };
+        let style = palette.tone(cell.tone);
+        let style = if cell.is_strong || row.is_best { style.bold() } else { style };
+        let spread = if spread_width > 0 { format!(" {:spread_width$}", cell.spread) } else { String::new() };
+        parts.push(format!("{mark}{}{}", style.apply_to(&cell.text), palette.plain().dim().apply_to(spread)));
+    }
+
+    let widest = parts.iter().map(|part| console::measure_text_width(part)).max().unwrap_or(0);
+    let has_bars = bar_width > 0 && cells(table, column).any(|cell| cell.bar.is_some());
+    for (part, bar) in
+        parts.iter_mut().zip([None; 2].into_iter().chain(cells(table, column).map(|cell| cell.bar)))
+    {
+        *part = console::pad_str(part, widest, console::Alignment::Right, None).into_owned();
+        if has_bars {
+            let halves = (bar.unwrap_or(0.0) * 2.0 * bar_width as f64).ceil() as usize;
+            let drawn = format!(" {:bar_width$}", "━".repeat(halves / 2) + &"╸".repeat(halves % 2));
+            *part += &if halves > 0 { palette.plain().cyan().apply_to(drawn).to_string() } else { drawn };
+        }
+    }
     parts
-}
-
-fn column_width(table: &Table, column: usize) -> usize {
-    let cells = table.rows.iter().filter_map(|(_, cells)| cells.get(column));
-    cells.chain(&table.columns[column]).map(|text| width(text)).max().unwrap_or(0)
 }
 
 #[cfg(test)]
@@ -95,22 +148,24 @@ mod tests {
     use super::*;
 
     #[test]
-    fn columns_that_do_not_fit_continue_below_with_their_keys() {
-        let mut content = Table::with_labels("variant", ["delta".to_owned()]);
-        content.column(["", "nodes"], [Some("10".to_owned())]);
-        content.end_key_columns();
-        content.column(["bandwidth", "per node"], [Some("1 kB/s".to_owned())]);
-        content.column(["", "absent"], [None]);
-        content.column(["", "status"], [Some("FAIL".to_owned())]);
+    fn a_narrow_table_loses_constant_columns_then_spreads_then_minor_columns() {
+        let cells = |texts: [&str; 2]| {
+            texts.map(|text| Some(Cell { spread: "±1%".into(), ..text.to_owned().into() }))
+        };
+        let mut content = Table::with_labels("", ["a", "b"].map(str::to_owned));
+        content.ranked_column(Priority::Low, ["", "low"], cells(["1", "2"]));
+        content.ranked_column(Priority::High, ["", "high"], cells(["3", "4"]));
+        content.ranked_column(Priority::High, ["", "same"], cells(["5", "5"]));
+        content.ranked_column(Priority::Required, ["", "gate"], cells(["6", "6"]));
 
-        let expected = [
-            "                bandwidth",
-            "variant  nodes   per node",
-            "delta       10     1 kB/s",
-            "",
-            "variant  nodes  status",
-            "delta       10    FAIL",
-        ];
-        assert_eq!(table(&content, 25).lines().collect::<Vec<_>>(), expected);
+        for (line_width, first_row) in [
+            (29, "a  1 ±1%  3 ±1%  5 ±1%  6 ±1%"),
+            (28, "a  1 ±1%  3 ±1%  6 ±1%"),
+            (21, "a    1     3     6"),
+            (17, "a     3     6"),
+            (1, "a     6"),
+        ] {
+            assert_eq!(table(&content, line_width).lines().nth(1), Some(first_row));
+        }
     }
 }

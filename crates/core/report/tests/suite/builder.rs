@@ -309,7 +309,7 @@ fn a_p99_with_too_few_samples_is_shown_and_its_threshold_says_so() {
 fn missing_and_failed_runs_invalidate_only_their_rows() {
     let runs = ["full", "full", "delta", "delta", "digest"].map(|name| run(name, 100.0));
     let mut builder = plan(&runs);
-    assert_eq!(render(&builder.report(), Detail::AllMetrics).lines().last(), Some("INVALID"));
+    assert_eq!(render(&builder.report(), Detail::AllMetrics).lines().last(), Some("STOPPED"));
 
     for index in [1, 2, 3] {
         builder.add(index, &runs[index]);
@@ -318,13 +318,13 @@ fn missing_and_failed_runs_invalidate_only_their_rows() {
     let report = builder.report();
     let Summary { rows, status, headline, .. } = &report.summary;
     assert_eq!((status, headline), (&Invalid, &None));
-    assert_eq!(statuses(&report), [Invalid, Status::Ok, Invalid]);
+    assert_eq!(statuses(&report), [Status::Stopped, Status::Ok, Invalid]);
     assert_eq!(rows.iter().map(|row| row.samples.runs).collect::<Vec<_>>(), [1, 2, 0]);
 
     let table = file(&report, "summary.csv");
     assert_eq!(column(&table, "bandwidth-mean"), ["100", "100", ""]);
     assert_eq!(column(&table, "warnings"), [Problem::MissingVariant.code(), "", Problem::RunFailed.code()]);
-    assert_eq!(column(&file(&report, "runs.csv"), "status"), ["INVALID", "OK", "OK", "OK", "INVALID"]);
+    assert_eq!(column(&file(&report, "runs.csv"), "status"), ["STOPPED", "OK", "OK", "OK", "INVALID"]);
 }
 
 #[test]

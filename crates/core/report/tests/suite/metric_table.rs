@@ -20,7 +20,7 @@ fn each_metric_appears_in_all_tables_and_files_of_its_level() {
     let [old, new] = runs.map(|run| ComparedPoint::group([run]));
     let found = Comparison::of_settings(&Sides { old, new }, &Criteria::default(), &Default::default())
         .expect("both results are valid");
-    let diff = found.markdown(&found.report(Invocation::default()).summary, Detail::AllMetrics);
+    let diff = found.markdown(&found.report(Invocation::default()), Detail::AllMetrics);
 
     for metric in Metric::all() {
         assert!(terminal.contains(&metric.label()), "{metric}");
@@ -43,5 +43,5 @@ fn each_metric_appears_in_all_tables_and_files_of_its_level() {
 #[test]
 fn csv_files_omit_columns_that_are_empty_in_every_row() {
     let table = file(&Report::from(run("delta", 5.0)), "summary.csv");
-    assert_eq!(table, "variant,bandwidth,writes,state-changes,status\ndelta,5,30,0.02,OK\n");
+    assert_eq!(table, "variant,bandwidth-mean,writes,state-changes,status\ndelta,5,30,0.02,OK\n");
 }

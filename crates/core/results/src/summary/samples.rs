@@ -46,6 +46,16 @@ impl Samples {
         }
     }
 
+    /// The sample count of one of the three main distributions.
+    pub fn of(&self, metric: Metric) -> Option<u64> {
+        match metric.base() {
+            metric::BANDWIDTH => Some(self.node_seconds),
+            metric::CONVERGENCE => Some(self.timed_writes),
+            metric::DETECTION => Some(self.crashes),
+            _ => None,
+        }
+    }
+
     /// The sample count behind a percentile, if it is too small for that percentile to be reliable.
     pub fn too_few_for(&self, metric: Metric) -> Option<u64> {
         let needed = match metric.statistic? {

@@ -362,7 +362,7 @@ fn contradicting_settings_are_rejected() {
         &["node.probe_timeout=1s"][..],
         &["node.rotate_every=999ms"],
         &["node.neighbors=7"],
-        &["cluster.boot=join", "cluster.nodes=2"],
+        &["cluster.boot=join", "cluster.nodes=2", "cluster.seeds=3"],
         &["cluster.keys_per_node=0", "workload.writes_per_second=1"],
         &["cluster.nodes=100000", "cluster.value_bytes=4096"],
         &["workload.writes_per_second=100000", "workload.hot_keys=1"],

@@ -6,9 +6,8 @@ use rumormill_scenario::FaultKind;
 
 use super::{DrawnTrack, LEFT, TimeAxis, moment, start_seconds};
 use crate::chart::{
-    group_by,
-    rows::truncate_name,
-    svg::{Anchor, Svg, text_width},
+    color, group_by,
+    svg::{Anchor, Svg, text_width, truncate},
 };
 
 /// The height of a phase strip or a row of labels.
@@ -97,7 +96,7 @@ impl Marks {
         let mut lanes: Vec<(f64, Svg)> = Vec::new();
         let mut previous = "";
         for mark in self.marks.iter().filter(|mark| !mark.label.is_empty()) {
-            let text = truncate_name(&mark.label, width);
+            let text = truncate(&mark.label, width);
             let left = mark.left.min(width - text_width(&text));
             let lane = lanes.iter().position(|(free_from, _)| left >= *free_from).unwrap_or(lanes.len());
             if lane == LABEL_LANES_MAX || std::mem::replace(&mut previous, &mark.label) == mark.label {
@@ -132,9 +131,9 @@ impl Marks {
 
             let right = self.axis.x(end_seconds);
             let size = (right - left - 2.0, LANE_HEIGHT - 1.0);
-            svg.rect(&format!("phase {}", drawn.color), (left, 0.0), size, name);
+            svg.rect(&format!("phase {}", color(drawn.color)), (left, 0.0), size, name);
             if size.0 > text_width(name) + 2.0 {
-                svg.text("name", Anchor::Middle, (left + size.0 / 2.0, LANE_HEIGHT - 4.0), name);
+                svg.text("tick", Anchor::Middle, (left + size.0 / 2.0, LANE_HEIGHT - 4.0), name);
             }
             left = right;
         }

@@ -1,7 +1,7 @@
 //! What each panel of the timeline plots, and on which scale.
 
 use rumormill_protocol::Unit;
-use rumormill_results::{SampledRate, SeriesInterval};
+use rumormill_results::{Metric, SampledRate, SeriesInterval, metric};
 
 use super::DrawnTrack;
 use crate::scale::Scale;
@@ -18,8 +18,8 @@ pub(super) struct Panel {
     pub(super) unit: Unit,
     pub(super) height: f64,
     pub(super) signals: &'static [Signal],
-    /// The metrics whose thresholds belong in this panel.
-    pub(super) metrics: &'static [&'static str],
+    /// Whether a metric's thresholds belong in this panel.
+    pub(super) shows: fn(Metric) -> bool,
 }
 
 /// One line per track.
@@ -34,7 +34,7 @@ type ReadSignal = fn(&SeriesInterval) -> Option<SampledRate>;
 
 pub(super) const PANELS: [Panel; 7] = [
     Panel {
-        metrics: &["offered", "delivered"],
+        shows: |metric| matches!(metric, metric::OFFERED | metric::DELIVERED),
         ..panel(
             "Writes/s",
             Unit::Plain,
@@ -46,14 +46,7 @@ pub(super) const PANELS: [Panel; 7] = [
         )
     },
     Panel {
-        metrics: &[
-            "convergence-p50",
-            "convergence-mean",
-            "convergence-p90",
-            "convergence-p95",
-            "convergence-p99",
-            "convergence-max",
-        ],
+        shows: |metric| metric.base() == metric::CONVERGENCE,
         ..panel(
             "Convergence",
             Unit::Seconds,
@@ -65,9 +58,9 @@ pub(super) const PANELS: [Panel; 7] = [
         )
     },
     Panel {
-        metrics: &["bandwidth-mean"],
+        shows: |metric| metric == metric::BANDWIDTH,
         ..panel(
-            "Bandwidth sent per node",
+            "Mean bandwidth per node",
             Unit::Rate,
             TALL,
             &[solid("bandwidth", |at| Some(at.wire_bytes_per_node_per_second))],
@@ -90,7 +83,7 @@ pub(super) const PANELS: [Panel; 7] = [
 ];
 
 const fn panel(title: &'static str, unit: Unit, height: f64, signals: &'static [Signal]) -> Panel {
-    Panel { title, unit, height, signals, metrics: &[] }
+    Panel { title, unit, height, signals, shows: |_| false }
 }
 
 const fn solid(name: &'static str, read: ReadSignal) -> Signal {

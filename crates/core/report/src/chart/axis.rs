@@ -1,0 +1,35 @@
+//! The axes of a line chart.
+
+use rumormill_protocol::Unit;
+use rumormill_results::Parameter;
+
+use crate::scale::{Scale, tick_label};
+
+/// The approximate number of labels on an axis.
+const TICKS: usize = 6;
+/// With at most this many values, each value of a parameter gets its own tick.
+const PARAMETER_TICKS_MAX: usize = 8;
+
+#[derive(Clone, Debug)]
+pub(super) struct Axis {
+    /// The title, which mentions a log scale.
+    pub(super) name: String,
+    pub(super) scale: Scale,
+    pub(super) ticks: Vec<(f64, String)>,
+}
+
+impl Axis {
+    pub(super) fn new(name: &str, unit: Unit, scale: Scale) -> Self {
+        let ticks = scale.ticks(TICKS).into_iter().map(|tick| (tick, tick_label(unit, tick))).collect();
+        Self { name: format!("{name}{}", scale.note()).trim().to_owned(), scale, ticks }
+    }
+
+    /// An axis for the values of a parameter, which must be numbers.
+    pub(super) fn over(parameter: &Parameter) -> Self {
+        let positions: Vec<_> = parameter.values.iter().filter_map(|value| parameter.number(value)).collect();
+        let scale = Scale::through(&positions, parameter.is_size());
+        let ticks = if positions.len() > PARAMETER_TICKS_MAX { scale.ticks(TICKS) } else { positions };
+        let ticks = ticks.into_iter().map(|tick| (tick, parameter.label_at(tick))).collect();
+        Self { name: parameter.title() + scale.note(), scale, ticks }
+    }
+}

@@ -1,0 +1,214 @@
+//! The scoreboard has a column per metric, in which each row has its value above a histogram or else a bar.
+
+use rumormill_protocol::units;
+use rumormill_results::{Better, Histogram, Histograms, Metric, Report, Row, Statistic, format::NO_VALUE};
+
+use super::{
+    Chart, Size, color, colors,
+    svg::{Anchor, BOLD, Svg, text_width, truncate},
+};
+use crate::{
+    distribution::{bins, shared_scale},
+    layout::{
+        featured::{cell, statistic_name},
+        rows::ratio,
+        with_warning_markers,
+    },
+    scale::{Scale, tick_label},
+};
+
+const ROW_HEIGHT_MIN: f64 = 58.0;
+/// The height of the text above a row's histogram.
+const TEXT_HEIGHT: f64 = 34.0;
+const BASELINE: f64 = 26.0;
+const AXIS_HEIGHT: f64 = 20.0;
+const BAR_HEIGHT: f64 = 18.0;
+const BINS: usize = 40;
+/// The approximate spacing of axis labels.
+const TICK_SPACING: f64 = 64.0;
+/// The width of a large value relative to other labels.
+const LARGE: f64 = 1.5;
+
+/// A row with what charts need to show it.
+pub(crate) struct Entry<'a> {
+    pub(crate) row: &'a Row,
+    pub(crate) name: String,
+    pub(crate) color: usize,
+    histograms: Option<&'a Histograms>,
+}
+
+impl<'a> Entry<'a> {
+    pub(super) fn histogram(&self, metric: Metric) -> Option<&'a Histogram> {
+        self.histograms?.get(metric)
+    }
+}
+
+pub(crate) fn entries(report: &Report) -> Vec<Entry<'_>> {
+    let summary = &report.summary;
+    let parameters = summary.parameters();
+    let colors = colors(summary.rows.iter().map(|row| row.variant.as_str()));
+    let entries = summary.rows.iter().enumerate().map(|(index, row)| {
+        let name =
+            with_warning_markers(&summary.row_label(row, &parameters), &[row.name()], &summary.warnings);
+        Entry { row, name, color: colors[index], histograms: report.histograms.get(index) }
+    });
+    entries.collect()
+}
+
+/// How the rows of a column are labeled.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum RowLabels {
+    /// With a large value, next to a column that has the names.
+    Values,
+    /// With their names and values.
+    Names,
+    /// Only at the marker, for a single row whose card has the value.
+    Marker,
+}
+
+fn row_height(report: &Report, size: Size) -> f64 {
+    ((size.height - AXIS_HEIGHT) / report.summary.rows.len() as f64).max(ROW_HEIGHT_MIN)
+}
+
+/// The first column: each row's name, and its traffic relative to the baseline.
+pub(crate) fn relative_column(report: &Report, size: Size) -> Chart {
+    let entries = entries(report);
+    let height = row_height(report, size);
+    let largest = entries.iter().filter_map(|entry| entry.row.relative).fold(0.0, f64::max);
+
+    let mut svg = Svg::new(size.width, height * entries.len() as f64 + AXIS_HEIGHT);
+    for (index, entry) in entries.iter().enumerate() {
+        let top = height * index as f64;
+        draw_name(&mut svg, top, entry, "label", &entry.row.relative.map(ratio).unwrap_or_default());
+        if let Some(relative) = entry.row.relative {
+            draw_bar(&mut svg, top, entry, relative / largest);
+        }
+    }
+
+    let title = format!("Relative {}", report.summary.ratio_metric.metric().base_name);
+    match entries.iter().find(|entry| entry.row.relative == Some(1.0)) {
+        Some(baseline) => Chart { svg, ..Chart::new("relative", &title, &format!("{} = 1", baseline.name)) },
+        None => Chart { svg, ..Chart::new("relative", "Variant", "") },
+    }
+}
+
+/// A metric's column, which grows taller than `size` if needed. A single row needs a histogram.
+pub(crate) fn column(report: &Report, metric: Metric, labels: RowLabels, size: Size) -> Option<Chart> {
+    let entries = entries(report);
+    let histograms: Vec<_> = entries.iter().filter_map(|entry| entry.histogram(metric)).collect();
+    if !report.summary.has(metric) || histograms.is_empty() && entries.len() == 1 {
+        return None;
+    }
+
+    let scale = shared_scale(metric, &histograms);
+    let largest = entries.iter().map(|entry| entry.row.metrics.or_zero(metric)).fold(0.0, f64::max);
+    let height = row_height(report, size);
+    let bottom = height * entries.len() as f64;
+    let mut svg = Svg::new(size.width, bottom + AXIS_HEIGHT);
+    let ticks = scale.ticks((size.width / TICK_SPACING) as usize).into_iter();
+    let ticks: Vec<_> =
+        ticks.map(|tick| (scale.position(tick) * size.width, tick_label(metric.unit, tick))).collect();
+
+    for (index, entry) in entries.iter().enumerate() {
+        let top = height * index as f64;
+        let value = entry.row.metrics.exact(metric);
+        if labels != RowLabels::Marker {
+            draw_value(&mut svg, top, report, entry, metric, labels);
+        }
+        if histograms.is_empty() {
+            draw_bar(&mut svg, top, entry, entry.row.metrics.or_zero(metric) / largest);
+            continue;
+        }
+
+        let span = [top + if labels == RowLabels::Marker { 18.0 } else { TEXT_HEIGHT }, top + height];
+        ticks.iter().for_each(|&(x, _)| svg.line("grid", (x, span[0]), (x, span[1])));
+        draw_histogram(&mut svg, span, entry, metric, scale);
+        if let Some(x) = value.map(|value| scale.position(value) * size.width) {
+            svg.line("marker", (x, span[0] - 3.0), (x, span[1] + 3.0));
+            if labels == RowLabels::Marker {
+                svg.text("tick", Anchor::Middle, (x, span[0] - 7.0), statistic_name(metric));
+            }
+        }
+    }
+
+    let mut chart = Chart::of(metric.base_name, metric);
+    if !histograms.is_empty() {
+        svg.axis(ticks, (bottom, bottom));
+        chart.subtitle += scale.note();
+        let caption = format!("The vertical line is the {}.", statistic_name(metric));
+        chart.captions.extend((labels != RowLabels::Marker).then_some(caption));
+    }
+    Some(Chart { svg, ..chart })
+}
+
+/// Writes a row's name on the left, and `value` on the right.
+fn draw_name(svg: &mut Svg, top: f64, entry: &Entry<'_>, class: &str, value: &str) {
+    let room = (svg.width() - 22.0) / BOLD - text_width(value);
+    svg.rect(&format!("fill {}", color(entry.color)), (0.0, top + BASELINE - 9.0), (9.0, 9.0), &entry.name);
+    svg.text("label", Anchor::Start, (16.0, top + BASELINE), &truncate(&entry.name, room));
+    svg.text(class, Anchor::End, (svg.width(), top + BASELINE), value);
+}
+
+fn draw_value(
+    svg: &mut Svg,
+    top: f64,
+    report: &Report,
+    entry: &Entry<'_>,
+    metric: Metric,
+    labels: RowLabels,
+) {
+    let summary = &report.summary;
+    let cell = cell(summary, entry.row, metric).unwrap_or_else(|| NO_VALUE.to_owned().into());
+    let (tone, text) =
+        if cell.tone.is_some() { (" bad", format!("✗ {}", cell.text)) } else { ("", cell.text) };
+    if labels == RowLabels::Names {
+        return draw_name(svg, top, entry, &format!("label{tone}"), &text);
+    }
+
+    let y = top + BASELINE;
+    let end = text_width(&text) * LARGE + 3.0;
+    svg.text(&format!("value{tone}"), Anchor::Start, (0.0, y), &text);
+    svg.text("tick", Anchor::Start, (end, y), &cell.spread);
+
+    let right = svg.width();
+    if metric.better == Better::Lower && !summary.is_sweep() && summary.is_lowest(entry.row, metric) {
+        svg.rect("badge good", (right - 60.0, y - 13.5), (60.0, 19.0), "");
+        svg.text(
+            "hint good",
+            Anchor::Middle,
+            (right - 30.0, y),
+            if metric.is_latency() { "fastest" } else { "lowest" },
+        );
+    } else if let Some(tail) =
+        entry.row.metrics.get(metric.at(Statistic::P99)).filter(|_| metric == metric.base())
+    {
+        let aside = format!("p99 {}", tail.show(metric.unit));
+        if end + 0.9 * text_width(&(cell.spread + &aside)) < right {
+            svg.text("tick", Anchor::End, (right, y), &aside);
+        }
+    }
+}
+
+fn draw_bar(svg: &mut Svg, top: f64, entry: &Entry<'_>, fraction: f64) {
+    if fraction > 0.0 {
+        let size = ((fraction * svg.width()).max(1.5), BAR_HEIGHT);
+        svg.rect(&format!("fill {}", color(entry.color)), (0.0, top + TEXT_HEIGHT + 4.0), size, &entry.name);
+    }
+}
+
+fn draw_histogram(svg: &mut Svg, [top, base]: [f64; 2], entry: &Entry<'_>, metric: Metric, scale: Scale) {
+    svg.line("grid", (0.0, base), (svg.width(), base));
+    let Some(histogram) = entry.histogram(metric) else { return };
+    let bins = bins(metric, histogram, scale, BINS);
+    let tallest = bins.iter().copied().fold(1, u64::max) as f64;
+    let step = svg.width() / BINS as f64;
+    let class = format!("fill {}", color(entry.color));
+
+    for (index, samples) in bins.into_iter().enumerate().filter(|(_, samples)| *samples > 0) {
+        let height = ((base - top) * samples as f64 / tallest).max(1.5);
+        let [from, to] =
+            [index, index + 1].map(|edge| metric.unit.show(scale.value(edge as f64 / BINS as f64)));
+        let tooltip = format!("{}: {} samples from {from} to {to}", entry.name, units::count(samples));
+        svg.rect(&class, (step * index as f64 + 0.6, base - height), (step - 1.2, height), &tooltip);
+    }
+}

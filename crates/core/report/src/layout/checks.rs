@@ -1,0 +1,85 @@
+//! The lines that say what was checked, and how it went.
+
+use rumormill_protocol::{text::list, units};
+use rumormill_results::{Metric, NotChecked, Row, Summary, ThresholdResult, format::distinct, metric};
+
+use super::{
+    Notice, Tone,
+    featured::{ERRORS, heading},
+};
+
+/// The errors of all rows, followed by the checks that every row passed and those that weren't possible.
+pub(super) fn checks(summary: &Summary) -> Vec<Notice> {
+    let rows = summary.checked_rows();
+    let is_zero = |metric| !rows.is_empty() && rows.iter().all(|row| row.metrics.exact(metric) == Some(0.0));
+    let seconds: f64 = rows.iter().map(|row| row.samples.observed_node_seconds as f64).sum();
+    let observed = format!(" in {} node-hours", units::significant(seconds / 3_600.0));
+
+    let mut failed = errors(&rows, &ERRORS.map(|(metric, _)| metric));
+    if total(&rows, metric::FALSE_POSITIVES) > 0 {
+        failed += &observed;
+    }
+
+    let mut passed = Vec::new();
+    let is_intact = !rows.iter().any(|row| row.metrics.has_lost_data());
+    if is_intact && is_zero(metric::DIVERGED) {
+        // Checksums vouch for each delivery, but don't show which keys a library's nodes end up with.
+        passed.push(if is_zero(metric::LOST_KEYS) { "replicas equal" } else { "checksums match" }.to_owned());
+    }
+    if is_intact && is_zero(metric::UNDELIVERED) && total(&rows, metric::WRITES) > 0 {
+        passed.push("no lost writes".to_owned());
+    }
+    if is_zero(metric::FALSE_POSITIVES) {
+        passed.push(format!("no false positives{observed}"));
+    }
+
+    let mut lines = vec![Notice::new(Tone::Bad, failed), Notice::new(Tone::Good, passed.join(", "))];
+    let writing = rows.iter().filter(|row| row.samples.writes > 0);
+    for reason in distinct(writing.clone().filter_map(|row| row.not_checked)) {
+        let affected = writing.clone().filter(|row| row.not_checked == Some(reason));
+        let names = list(&distinct(affected.map(|row| row.variant.clone())));
+        if reason != NotChecked::NotReported {
+            lines.push(Notice::new(Tone::Warning, format!("values not checked for {names}: {reason}")));
+        }
+    }
+    lines.retain(|line| !line.text.is_empty());
+    lines
+}
+
+fn total(rows: &[&Row], metric: Metric) -> u64 {
+    rows.iter().map(|row| row.metrics.or_zero(metric)).sum::<f64>() as u64
+}
+
+/// The totals that aren't zero, as in `12 undelivered writes and 1 diverged node`.
+pub(super) fn errors(rows: &[&Row], metrics: &[Metric]) -> String {
+    let counts =
+        metrics.iter().filter_map(|&metric| match (total(rows, metric), heading(metric).join(" ")) {
+            (0, _) => None,
+            (1, noun) => Some(format!("1 {}", noun.replace("shes", "sh").trim_end_matches('s'))),
+            (count, noun) => Some(format!("{} {noun}", units::count(count))),
+        });
+    list(&Vec::from_iter(counts))
+}
+
+/// A threshold with its value, or the number of rows that fail it. Tables mark which ones.
+pub(super) fn threshold(result: &ThresholdResult) -> Notice {
+    let rows = result.checks.len();
+    let failed: Vec<_> = result.checks.iter().filter(|check| !check.passed).collect();
+    let mut outcome = match (&result.checks[..], &failed[..]) {
+        ([only], _) => format!(": {only}"),
+        (_, []) => format!(" passes in all {rows} rows"),
+        _ => format!(" fails in {} of {rows} rows", failed.len()),
+    };
+
+    let mut notes = distinct(failed.iter().filter_map(|check| match &check.missing_samples {
+        Some(missing) => Some(format!("{} isn't 0", missing.metric)),
+        None if check.is_stopped => Some("stopped early".to_owned()),
+        None => check.value.is_none().then(|| "not always measured".to_owned()),
+    }));
+    let samples = result.checks.iter().filter_map(|check| check.insufficient_sample_count).min();
+    notes.extend(samples.map(|count| format!("as few as {} samples", units::count(count))));
+    if rows > 1 && !notes.is_empty() {
+        outcome += &format!(" ({})", notes.join("; "));
+    }
+    Notice::new(Tone::from_passed(result.passed), result.threshold.clone() + &outcome)
+}
