@@ -2,7 +2,6 @@
 """Measures how close real nodes come to this machine's limit, and prints a Markdown table.
 
     scripts/machine-limit.py --out DIR                  three runs per row, in about 30 minutes
-    scripts/machine-limit.py --out DIR --base PROGRAM   also measures another version's boot time
     scripts/machine-limit.py --out DIR --largest 10000  also searches for the largest idle cluster
 
 Run it on a quiet machine. The limit comes from benches/benches/floor, which is measured right before each
@@ -36,7 +35,7 @@ def main():
     )
     parser.add_argument("--out", type=pathlib.Path, required=True, metavar="DIR")
     parser.add_argument("--runs", type=int, default=3, help="runs for each row [3]")
-    parser.add_argument("--base", metavar="PROGRAM", help="another version of rumormill")
+    parser.add_argument("--base", metavar="PROGRAM", help="another version to compare with --largest")
     parser.add_argument("--largest", type=int, metavar="NODES", help="the first size to try")
     parser.add_argument(
         "--base-largest", type=int, metavar="NODES", help="the first size for --base [--largest]"
@@ -62,11 +61,10 @@ def main():
             )
         )
     idles = [
-        cache.get(f"idle {IDLE_NODES}, run {run}", idle_with_references, program, options.base, run)
+        cache.get(f"idle {IDLE_NODES}, run {run}", idle_with_floor, program, run)
         for run in runs
     ]
     rows.append(ratios(f"cores used by {IDLE_NODES:,} idle nodes", idles, "cores", "floor", ".2f"))
-    rows.append(ratios(f"seconds to boot {IDLE_NODES:,} nodes", idles, "boot_seconds", "base", ".1f"))
     if options.largest:
         sizes = {"nodes": largest(cache, "size", program, options.largest)}
         if options.base:
@@ -190,25 +188,22 @@ def idle(program, nodes, seed=1):
         else ["--processes", -(-nodes // (descriptors - SPARE_DESCRIPTORS))]
     )
     options = ["--nodes", nodes, "--set", "phases.measure=15s", "--seed", seed, "--force", *processes]
+    options += ["--sync", "delta-tree"]
     result = rumormill(program, "result.json", "run", "--clock", "real", "--preset", "idle", *options)
     machine, usage, metrics = result["origin"]["machine"], result["details"]["usage"], result["metrics"]
     return {
         "machine": f"{machine['cpu_model']}, {machine['cores']} cores",
         "verdict": result["verdict"],
         "cores": usage["cpu_seconds"] / usage["wall_seconds"],
-        "boot_seconds": metrics["boot"],
         "lag_p99_us": round(metrics["lag-p99"] * 1e6),
         "peak_rss_bytes": metrics["harness-memory"],
     }
 
 
-def idle_with_references(program, base, seed):
-    """Measures an idle cluster, along with the floor's CPU usage and the base version's boot time."""
+def idle_with_floor(program, seed):
+    """Measures an idle cluster, along with the floor's CPU usage."""
     floor = floor_seconds(f"probe among {IDLE_NODES} nodes") * IDLE_NODES
     measured = idle(program, IDLE_NODES, seed) | {"floor": floor}
-    if base:
-        measured["base_run"] = idle(base, IDLE_NODES, seed)
-        measured["base"] = measured["base_run"]["boot_seconds"]
     return measured
 
 
@@ -230,6 +225,7 @@ def coordinator_seconds(program, nodes, seconds, *options):
     """Returns the coordinator's own CPU time and the wall time of a run without warm-up."""
     arguments = [
         "run", "--clock", "real", "--preset", "idle", "--nodes", nodes, "--duration", f"{seconds}s",
+        "--sync", "delta-tree",
         "--set", "phases.warm_up=0s", *options,
     ]  # fmt: skip
     with tempfile.TemporaryDirectory() as home:

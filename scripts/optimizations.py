@@ -17,7 +17,7 @@ TREE_STEPS = [
     ("+ dictionary", "delta-tree", "dictionary", False),
     ("+ patches", "delta-tree", "dictionary", True),
 ]
-COLORS = {"values": "#0072b2", "versions": "#e69f00", "transport overhead": "#999999"}
+COLORS = {"values": "#33415c", "versions": "#7483a5", "transport overhead": "#d3d9e4"}
 BAR_WIDTH = 240
 PANEL_WIDTH = 340
 LEFT = 105

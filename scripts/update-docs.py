@@ -45,11 +45,10 @@ def report(result, *options):
         return subprocess.check_output(command, cwd=home, env={"LANG": "C.UTF-8"}, encoding="utf-8")
 
 
-def output(result, *numbers):
-    """The numbered paragraphs of a result's summary, or by default all but the status line."""
-    paragraphs = report(result).strip("\n").split("\n\n")
-    chosen = [paragraphs[int(number) - 1] for number in numbers] or paragraphs[:-1]
-    return "```text\n" + "\n\n".join(chosen) + "\n```"
+def output(result):
+    """A result's summary without the status line."""
+    lines = report(result).splitlines()[:-1]
+    return "\n".join(["```text", *lines, "```"])
 
 
 def plot(result, title):

@@ -24,7 +24,7 @@ import results
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 PROGRAM = ROOT / os.environ.get("RUMORMILL", "target/release/rumormill")
 ACTION = (ROOT / "action.yml").read_text(encoding="utf-8")
-BANDWIDTH = " bandwidth |"
+BANDWIDTH = " bandwidth-mean |"
 # Pads a JSON message by 20% of its wire size, which includes 28 B of IP and UDP headers.
 PADDED = '(lambda data: data + b" " * ((len(data) + 28) // 5))({})'
 

@@ -603,9 +603,10 @@ def distance(args):
     program = with_other_second_host(
         args, f'{sys.executable} {HERE / "far.py"} {ROUND_TRIP_MS} {args.program} "$@"'
     )
+    options = ["--sync", "delta-tree", "--rate", "20", "--seconds", "6"]
     # On a busy machine, a handshake is sometimes retried after 1 s. A leak would show in every run.
     for _ in range(BOOT_ATTEMPTS):
-        run = Run(args, ["run", *SMALL, "--rate", "20", "--seconds", "6", *ssh_options(program)])
+        run = Run(args, ["run", *SMALL, *options, *ssh_options(program)])
         variant = run.measured()
         if variant["metrics"]["boot"] * 1_000 < ROUND_TRIP_MS / 2:
             break

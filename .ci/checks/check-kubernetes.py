@@ -75,7 +75,7 @@ def run_check(check, program):
 
 def pod_spec(fleet):
     """Validates the pod strictly, because `kubectl run` silently drops unknown fields."""
-    printed = fleet.run("--agents", "1", "--pod-cpu", "500m", "--dry-run").stdout
+    printed = fleet.run("--agents", "1", "--pod-cpu", "500m", "--dry-run", "-v").stdout
     command = next(line for line in printed.splitlines() if line.startswith("kubectl run"))
     pod = json.loads(shlex.split(command)[-1].removeprefix("--overrides="))
     pod["kind"] = "Pod"

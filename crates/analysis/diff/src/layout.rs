@@ -26,7 +26,7 @@ impl Comparison {
     /// [`report`](Self::report).
     pub fn layout(&self, report: &Report, detail: Detail) -> Layout {
         let mut layout = self.layout_of(report, |row| row.is_judged);
-        let others = self.table(&report.summary, |row| !row.is_judged);
+        let others = self.table(&report.summary, |row| !row.is_judged && !has_more_errors(row));
         if detail == Detail::AllMetrics && !others.is_empty() {
             layout.blocks.push(Block::Table(others));
         }
@@ -54,12 +54,12 @@ impl Comparison {
         layout.checks.retain(|check| check.tone != Tone::Bad);
 
         if let [only] = &Vec::from_iter(self.settings.facts())[..] {
-            layout.setting += &format!(" One thing differs: {}.", only.text);
+            layout.setting += &format!(" Only one thing differs: {}.", only.text);
         }
         layout.conditions.extend(self.settings.facts());
         layout.conditions.push(Fact::new("rule", rule(&self.diff)));
 
-        let table = self.table(&report.summary, is_shown);
+        let table = self.table(&report.summary, |row| is_shown(row) || has_more_errors(row));
         if !table.is_empty() {
             layout.blocks.push(Block::Table(table));
         }
@@ -121,7 +121,7 @@ impl Comparison {
     fn table(&self, summary: &Summary, is_shown: impl Fn(&ComparedMetric) -> bool) -> Table {
         let mut rows: Vec<_> = self.diff.rows.iter().filter(|row| is_nonzero(row) && is_shown(row)).collect();
         let title = if rows.iter().any(|row| row.is_judged) { "" } else { "not judged" };
-        let mut table = Table::new(title, ["old", "new", "change", ""]);
+        let mut table = Table::new(title, ["old", "new", "change", "verdict"]);
         let ends = rows.iter().flat_map(|row| row.interval).flatten();
         let reach = ends.map(f64::abs).fold(PLOTTED_CHANGE[0], f64::max).min(PLOTTED_CHANGE[1]);
 
@@ -156,24 +156,17 @@ impl Comparison {
 
     /// The change with its interval, in a plot that extends to `reach` on either side.
     fn change(&self, row: &ComparedMetric, reach: f64) -> Cell {
-        let position = |change: f64| (0.5 + 0.48 * change / reach).clamp(0.0, 1.0);
         let is_cost = metric::NODE_COSTS.contains(&row.metric);
         let tolerance = if is_cost { self.diff.cost_tolerance() } else { self.diff.min_effect };
         let estimate = row.change.unwrap_or(f64::INFINITY);
-        let ends = row.interval.unwrap_or([estimate; 2]).map(position);
+        let ends = row.interval.unwrap_or([estimate; 2]);
+        let brackets = row.interval.map(show_interval);
 
         Cell {
-            spread: row
-                .interval
-                .map(|ends| format!("[{}]", ends.map(show_end).join(", ")))
-                .unwrap_or_default(),
+            spread: brackets.unwrap_or_default(),
             tooltip: row.p_value.map(|p_value| format!("p = {}", units::precise(p_value))),
             tone: self.tone(row),
-            interval: Some(Interval {
-                estimate: position(estimate),
-                ends,
-                tolerated: [-tolerance, tolerance].map(position),
-            }),
+            interval: Some(Interval { estimate, ends, tolerance, reach }),
             ..row.change.map_or_else(|| "from 0".to_owned(), units::change).into()
         }
     }
@@ -187,6 +180,7 @@ impl Comparison {
             Finding::Worse | Finding::Better if row.p_value > Some(self.diff.significance) => {
                 format!("{} in every run", row.finding)
             }
+            Finding::NotEvaluated if has_more_errors(row) => "not judged".to_owned(),
             Finding::NotEvaluated => String::new(),
             finding => finding.to_string(),
         }
@@ -235,13 +229,20 @@ impl Conclusion {
     }
 }
 
+/// New errors are shown even if `--only` keeps them from failing the comparison.
+fn has_more_errors(row: &ComparedMetric) -> bool {
+    row.metric.is_error_count() && row.new > row.old
+}
+
 fn is_nonzero(row: &ComparedMetric) -> bool {
     row.old != 0.0 || row.new != 0.0
 }
 
-/// Formats the end of an interval, which has no useful upper limit if some runs measured zero.
-fn show_end(change: f64) -> String {
-    if change < 100.0 { format!("{:+.0}%", 100.0 * change) } else { "∞".to_owned() }
+/// Formats an interval in percent. It has no useful upper limit if some runs measured zero.
+fn show_interval([low, high]: [f64; 2]) -> String {
+    let decimals = usize::from(high - low < 0.02 || low.abs().min(high.abs()) < 0.01);
+    let show = |end: f64| if end < 100.0 { format!("{:+.decimals$}", 100.0 * end) } else { "∞".to_owned() };
+    format!("[{}, {}]", show(low), show(high))
 }
 
 impl Finding {
@@ -269,5 +270,5 @@ fn rule(diff: &Diff) -> String {
         let percent = (diff.shift_tolerance() * 100.0) as f32;
         rule += &format!(", or more than {percent}% with every new run worse than every old one");
     }
-    rule + "; brackets are 95% intervals"
+    rule + "; intervals are 95%, adjusted for multiple tests"
 }

@@ -8,7 +8,7 @@ use std::{
 use rumormill_harness::Error;
 use rumormill_protocol::HINT_SEPARATOR;
 use rumormill_report::read_histograms;
-use rumormill_results::{Point, Report, Run, RunEntry, Summary};
+use rumormill_results::{Metric, Point, Report, Run, RunEntry, Summary};
 use rumormill_sweep::files::{
     confined, read_text_inside,
     result::{self, RESULT, SCENARIO},
@@ -75,6 +75,13 @@ pub(crate) fn read_runs(path: &Path) -> Result<SavedRuns, Error> {
         && !summary.runs.iter().any(has_file)
         && let Some(restored) = restore_runs(&summary, result_dir)
     {
+        // Otherwise, `diff` would silently skip the metric.
+        let is_present = |metric| restored.runs.iter().any(|run| run.saved.metrics.has(metric));
+        let mut expected = Metric::all().filter(|&metric| metric.is_listed() && summary.has(metric));
+        if let Some(metric) = expected.find(|&metric| !is_present(metric)) {
+            return Err(Error::input(format!("`{}` doesn't list each run's {metric}", path.display()))
+                .hint("measure it again"));
+        }
         return Ok(restored);
     }
 

@@ -228,7 +228,11 @@ mod tests {
         assert!(error.contains("--processes 2"), "{error}");
 
         let few_descriptors = Resources { descriptors: Some(10_079), ..machine() };
-        let error = rejection(&["cluster.nodes=10000", "clock=stepped", "network.latency=1ms"], true, &few_descriptors);
+        let error = rejection(
+            &["cluster.nodes=10000", "clock=stepped", "network.latency=1ms"],
+            true,
+            &few_descriptors,
+        );
         assert!(error.is_some_and(|error| !error.contains("--processes")), "it needs a single process");
 
         let error = tight(|machine| machine.ports = Some(39));

@@ -7,6 +7,7 @@ mod charts;
 mod figures;
 mod live;
 mod report;
+mod table;
 
 use base64::{Engine, prelude::BASE64_STANDARD};
 use maud::{DOCTYPE, Markup, PreEscaped, html};
@@ -16,7 +17,7 @@ use rumormill_results::Invocation;
 
 use crate::{
     chart::STYLESHEET,
-    layout::{Block, Fact, Interval, Layout, Table, Tone},
+    layout::{Block, Fact, Layout, Tone},
 };
 
 pub use self::{live::live_page, report::report};
@@ -102,7 +103,10 @@ impl Page {
             dl.card #conditions {
                 (facts(&layout.conditions))
                 @if !passed.is_empty() {
-                    div { dt { "checks" } @for line in passed { dd { span.good { (line.marker) } " " (line.text) } } }
+                    div {
+                        dt { "checks" }
+                        @for line in passed { dd { span.good { (line.marker) } " " (line.text) } }
+                    }
                 }
             }
             (self.folds)
@@ -114,7 +118,9 @@ fn notices(layout: &Layout, tone: Tone) -> Markup {
     let lines: Vec<_> = layout.notices().into_iter().filter(|notice| notice.tone == tone).collect();
     html! {
         @if !lines.is_empty() {
-            ul.card.notices.(tone_class(Some(tone))) { @for line in lines { li { (line.marker) " " span { (line.text) } } } }
+            ul.card.notices.(tone_class(Some(tone))) {
+                @for line in lines { li { (line.marker) " " span { (line.text) } } }
+            }
         }
     }
 }
@@ -133,7 +139,7 @@ fn blocks_card(blocks: &[Block]) -> Markup {
     let content = html! {
         @for block in blocks {
             @match block {
-                Block::Table(content) if !content.is_empty() => (table(content)),
+                Block::Table(content) if !content.is_empty() => (table::render(content)),
                 Block::Facts(content) if !content.is_empty() => dl { (facts(content)) },
                 _ => {},
             }
@@ -144,46 +150,6 @@ fn blocks_card(blocks: &[Block]) -> Markup {
 
 fn facts(facts: &[Fact]) -> Markup {
     html! { @for fact in facts { div { dt { (fact.label) } dd { (fact.text) } } } }
-}
-
-/// A table that scrolls sideways if it is too wide.
-fn table(table: &Table) -> Markup {
-    html! {
-        div.scroll { table {
-            thead { tr { th { (table.title) } @for column in &table.columns { th scope="col" { (column.name()) } } } }
-            @for row in &table.rows {
-                tr.best[row.is_best] {
-                    @if row.cells.is_empty() {
-                        th scope="rowgroup" colspan=(table.columns.len() + 1) { (row.label) }
-                    } @else {
-                        th scope="row" {
-                            @if let Some(tone) = row.tone { span.(tone_class(row.tone)) { (tone.symbol()) } " " }
-                            (row.label)
-                        }
-                    }
-                    @for cell in &row.cells {
-                        td class=[cell.tone.and(Some(tone_class(cell.tone)))] title=[&cell.tooltip] {
-                            (cell.text)
-                            @if !cell.spread.is_empty() { " " small { (cell.spread) } }
-                            @if let Some(change) = cell.interval { (interval(change)) }
-                        }
-                    }
-                }
-            }
-        } }
-    }
-}
-
-fn interval(Interval { estimate, ends, tolerated }: Interval) -> Markup {
-    let percent = |position: f64| format!("{:.1}%", 100.0 * position);
-    html! {
-        svg {
-            rect.phase.key x=(percent(tolerated[0])) width=(percent(tolerated[1] - tolerated[0])) height="100%" {}
-            line.thin.key x1="50%" x2="50%" y2="100%" {}
-            line.solid x1=(percent(ends[0])) x2=(percent(ends[1])) y1="50%" y2="50%" {}
-            circle.spot cx=(percent(estimate)) cy="50%" r="4" {}
-        }
-    }
 }
 
 /// A section that opens on click, or nothing if it would be empty.

@@ -128,7 +128,7 @@ impl Layout {
             scenario: summary.scenario.clone(),
             title: title::describe(summary),
             setting: conditions::setting(summary),
-            remark: title::remark(summary).unwrap_or_default(),
+            remark: title::remark(summary),
             invocation: summary.invocation.clone(),
             conditions: conditions::describe(summary),
             blocks,

@@ -82,8 +82,13 @@ pub fn facts(line_width: usize, facts: &[Fact]) -> String {
     let label_width = facts.iter().map(|fact| width(&printable(&fact.label))).max().unwrap_or(0);
     let lines = facts
         .iter()
-        .map(|fact| paragraph(line_width, &format!("{:label_width$}  ", printable(&fact.label)), &fact.text));
+        .map(|fact| paragraph(line_width, &pad(&printable(&fact.label), label_width + 2), &fact.text));
     lines.collect()
+}
+
+/// Unlike `format!`, this accepts any width, so a stranger's label can't cause a panic.
+fn pad(text: &str, columns: usize) -> String {
+    console::pad_str(text, columns, console::Alignment::Left, None).into_owned()
 }
 
 /// Styles each line separately, so that no color leaks if the output is truncated.

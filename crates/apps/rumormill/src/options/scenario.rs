@@ -312,7 +312,7 @@ impl ScenarioOptions {
 fn require_node_key(builder: &ScenarioBuilder, option: &str, name: &str) -> Result<(), Error> {
     let protocols = builder.protocol_names();
     let mut declared = protocols.iter().flat_map(|protocol| builder.protocols().find(protocol));
-    if declared.any(|protocol| protocol.accepts_key(name)) {
+    if declared.any(|protocol| protocol.key_names().any(|own| own == name)) {
         return Ok(());
     }
 
@@ -330,7 +330,7 @@ fn require_node_key(builder: &ScenarioBuilder, option: &str, name: &str) -> Resu
     }
 
     let hint = match &own[..] {
-        [] => "remove it".to_owned(),
+        [] => "if it has such a setting, pass it as `--set node.NAME=VALUE`".to_owned(),
         own => format!("use `--set` with one of its own keys: node.{}", own.join(", node.")),
     };
     Err(Error::input(format!("`{option}` sets `node.{name}`, which `{}` doesn't have", protocols[0]))

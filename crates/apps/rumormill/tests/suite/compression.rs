@@ -8,7 +8,7 @@ use crate::support::{assert_errors, codes, measure, number};
 fn ratio(options: &str) -> f64 {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let line = format!("run -n 20 -d 5s --sync delta-tree --set phases.crash_round=false {options}");
- let runs = measure(dir.path(), &line);
+    let runs = measure(dir.path(), &line);
     let [first, second] = [0, 1].map(|run| &runs[run]["metrics"]);
 
     assert_eq!(first["state"], second["state"]);

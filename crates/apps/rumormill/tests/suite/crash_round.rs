@@ -48,8 +48,13 @@ fn the_round_covers_the_nodes_that_are_up_and_keeps_earlier_crashes() {
 }
 
 #[test]
-fn a_cluster_that_has_not_recovered_gets_a_warning_instead() {
-    let (_, run) = run(&format!("--set fault=[{{at='1s',kind='partition',nodes=5,for='1h'}}] {ENABLED}"));
+fn a_skipped_round_passes_no_gate() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let fault = "--set fault=[{at='1s',kind='partition',nodes=5,for='1h'}]";
+    let line = format!("run --on sim -n 20 -d 15s --out out {fault} {ENABLED} --threshold undetected<=0");
+    normalized_stdout(&mut command(dir.path(), &line), 3);
+
+    let run = result(&dir.path().join("out"));
     assert!(codes(&run).contains(&"no-crash-round"), "{run}");
     assert_eq!(count(&run["metrics"]["failures"]), 0);
 }

@@ -54,7 +54,11 @@ fn round_robin_writes_are_evenly_spaced() {
     let scenario = "cluster = { nodes = 2, keys_per_node = 1000 }\nnetwork.rate = '1mbit'\n\
                     workload = { write_bytes = 10000, writers = 1, round_robin = true }";
     for rate in ["10", "7.5"] {
-        simulate(dir.path(), scenario, &format!("--sync delta-tree --rate {rate} --threshold convergence-p90<100ms"));
+        simulate(
+            dir.path(),
+            scenario,
+            &format!("--sync delta-tree --rate {rate} --threshold convergence-p90<100ms"),
+        );
     }
 }
 

@@ -223,3 +223,12 @@ fn a_stopped_run_has_the_figures_of_a_shorter_one_but_passes_no_gate() {
 
     normalized_stdout(&mut raw_command(dir, "diff stopped stopped"), 3);
 }
+
+#[test]
+fn a_stopped_run_reports_the_writes_that_it_lost() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let line = "run --on=sim --nodes=10 --runs=1 --protocol=foca --loss=30% --fidelity=message";
+    let row = &stop_after_a_minute(dir.path(), line)["rows"][0];
+    assert!(number(&row["metrics"]["undelivered"]) > 0.0, "{row}");
+    assert!(!row["lower_bounds"].to_string().contains("undelivered"), "{row}");
+}

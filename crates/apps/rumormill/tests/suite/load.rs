@@ -362,7 +362,8 @@ fn stages_report_rates_and_spike_recovery_time() {
         .join(",");
     let cluster =
         "--on sim -n 2 --writers 1 --rate 2 --value-size 1kB --values random --set network.rate=200kbit";
-    let command = format!("run {cluster} --sync delta-tree --set cluster.keys_per_node=400 --set stage=[{stages}]");
+    let command =
+        format!("run {cluster} --sync delta-tree --set cluster.keys_per_node=400 --set stage=[{stages}]");
     let variant = &measure(dir().path(), &command)[0];
 
     let spike = &variant["details"]["stages"][1];

@@ -29,7 +29,7 @@ impl Runner<'_, '_> {
     }
 
     /// Ends the measured phase now, and cools down without any further writes or faults. Returns whether the
-    /// cluster settled in time and was inspected.
+    /// cool-down and the inspection finished in time.
     pub(super) fn drain_after_interruption(&mut self) -> Result<bool, ClusterError> {
         // Agents already have their next writes, which only a shutdown stops. And since the schedule no longer
         // runs, an active fault would last longer than the scenario says.
@@ -49,7 +49,6 @@ impl Runner<'_, '_> {
         self.recorder.end_measured_phase_early(snapshot);
 
         self.ticker.defer_interruption(Instant::now() + INTERRUPTED_DRAIN_MAX);
-        let is_settled = !was_interrupted(self.cool_down())? && self.recorder.is_settled();
-        Ok(is_settled && !was_interrupted(self.inspect())?)
+        Ok(!was_interrupted(self.cool_down())? && !was_interrupted(self.inspect())?)
     }
 }

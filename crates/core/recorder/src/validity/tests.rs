@@ -342,7 +342,8 @@ fn a_run_with_missing_data_is_invalid() {
         Problem::NoWriteIssued { due: 60, rejection: None },
     ];
     for (change, problem) in changes.into_iter().zip(problems) {
-        let severity = if matches!(problem, Problem::Interrupted) { Severity::Stopped } else { Severity::Invalid };
+        let severity =
+            if matches!(problem, Problem::Interrupted) { Severity::Stopped } else { Severity::Invalid };
         assert_eq!(problem.severity(), severity, "{problem:?}");
         assert_eq!(with(change), only(problem));
     }

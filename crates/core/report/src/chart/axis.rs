@@ -21,7 +21,11 @@ pub(super) struct Axis {
 impl Axis {
     pub(super) fn new(name: &str, unit: Unit, scale: Scale) -> Self {
         let ticks = scale.ticks(TICKS).into_iter().map(|tick| (tick, tick_label(unit, tick))).collect();
-        Self { name: format!("{name}{}", scale.note()).trim().to_owned(), scale, ticks }
+        let name = match (name, scale) {
+            ("", Scale::Log(..)) => "log scale".to_owned(),
+            _ => format!("{name}{}", scale.note()),
+        };
+        Self { name, scale, ticks }
     }
 
     /// An axis for the values of a parameter, which must be numbers.

@@ -24,7 +24,7 @@ fn positions() -> impl Iterator<Item = f64> {
     (0..=SEGMENTS).map(|step| f64::from(step) / f64::from(SEGMENTS))
 }
 
-/// The fraction of nodes that have a write, by the time since it was made. Missing deliveries keep it below 100%.
+/// The fraction of nodes that have a write, over time. Missing deliveries keep it below 100%.
 pub(crate) fn spread<'a>(report: &Report) -> Drawing<'a> {
     let deliveries = report.histograms.iter().filter_map(|all| all.get(metric::DELIVERY));
     let scale =

@@ -150,7 +150,7 @@ impl LineChart {
         frame.draw_data();
 
         if self.marks().any(|mark| mark.has_failed) {
-            chart.captions.push("A hollow mark failed.".to_owned());
+            chart.captions.push("Hollow marks are failures.".to_owned());
         }
         if self.marks().any(|mark| mark.x.is_lower_bound || mark.y.is_lower_bound) {
             chart.captions.push("An arrow marks a lower bound.".to_owned());
@@ -213,10 +213,12 @@ impl<'a> Frame<'a> {
         marks.sort_by_key(|mark| (mark.is_faded, !mark.has_ring));
         for mark in marks {
             let class = if mark.is_faded { "tick" } else { "hint" };
-            self.label(class, self.place((mark.x.number, mark.y.number)), &mark.label);
+            // The best marks have free space on their left.
+            let side = if mark.has_ring { -1.0 } else { 1.0 };
+            self.label(class, self.place((mark.x.number, mark.y.number)), side, &mark.label);
         }
         for guide in &chart.guides {
-            self.label("tick", self.place(guide.to), &guide.label);
+            self.label("tick", self.place(guide.to), 1.0, &guide.label);
         }
     }
 
@@ -248,8 +250,8 @@ impl<'a> Frame<'a> {
         self.taken.push(((x, y), 4.0));
     }
 
-    /// Writes a label at the first free place around a point, if there is one.
-    fn label(&mut self, class: &str, (x, y): Position, text: &str) {
+    /// Writes a label at the first free place around a point, starting on the left (-1) or the right (1).
+    fn label(&mut self, class: &str, (x, y): Position, first_side: f64, text: &str) {
         let half_width = text_width(text) / 2.0;
         let is_free = |&(x, y): &Position| {
             (self.left + half_width..self.right - half_width + 6.0).contains(&x)
@@ -260,9 +262,10 @@ impl<'a> Frame<'a> {
                     .all(|(at, half)| (x - at.0).abs() > half_width + half || (y - at.1).abs() > 11.0)
         };
 
-        let sides = [1.0, -1.0, 0.0].map(|side| x + side * (half_width + RING_RADIUS));
-        let mut places =
-            [-8.0, 9.0, -15.0, 16.0, 27.0].into_iter().flat_map(|down| sides.map(|x| (x, y + down)));
+        let sides = [first_side, -first_side, 0.0].map(|side| x + side * (half_width + RING_RADIUS));
+        let mut places = [[-9.0, 9.0], [-15.0, 16.0], [22.0, 27.0]]
+            .into_iter()
+            .flat_map(|offsets| sides.into_iter().flat_map(move |x| offsets.map(|down| (x, y + down))));
         if let Some((x, y)) = places.find(is_free).filter(|_| !text.is_empty()) {
             self.svg.text(class, Anchor::Middle, (x, y + 4.0), text);
             self.taken.push(((x, y), half_width + 6.0));

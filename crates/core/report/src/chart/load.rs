@@ -84,10 +84,11 @@ fn step_chart(summary: &Summary, metric: Metric, chart: Chart) -> LineChart {
             to: (at, f64::MAX),
             label: "sustained".into(),
         });
-        let failing = test.lowest_failing.map(|rate| (rate, f64::MAX));
-        guides.extend(failing.map(|from| Guide {
+        let mut marks = lines.iter().flat_map(|line| &line.marks).filter(|mark| mark.has_failed);
+        let failing = marks.find(|mark| mark.x.number > test.highest_passing);
+        guides.extend(failing.map(|mark| Guide {
             class: "fault-time",
-            from,
+            from: (mark.x.number, f64::MAX),
             to: (f64::MAX, 0.0),
             label: "fails".into(),
         }));

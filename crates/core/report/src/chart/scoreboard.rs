@@ -135,8 +135,18 @@ pub(crate) fn column(report: &Report, metric: Metric, labels: RowLabels, size: S
     if !histograms.is_empty() {
         svg.axis(ticks, (bottom, bottom));
         chart.subtitle += scale.note();
-        let caption = format!("The vertical line is the {}.", statistic_name(metric));
-        chart.captions.extend((labels != RowLabels::Marker).then_some(caption));
+        chart.captions.extend(match labels {
+            RowLabels::Values => Some(format!("The vertical line is the {}.", statistic_name(metric))),
+            RowLabels::Names => Some("A vertical line marks each row's figure.".to_owned()),
+            RowLabels::Marker => None,
+        });
+    }
+
+    let samples: u64 = entries.iter().filter_map(|entry| entry.row.samples.of(metric)).sum();
+    let drawn: u64 = histograms.iter().map(|histogram| histogram.count()).sum();
+    if metric.is_latency() && (1..samples).contains(&drawn) {
+        let missing = units::count(samples - drawn);
+        chart.captions.push(format!("Unfinished or invalid, and not drawn: {missing}."));
     }
     Some(Chart { svg, ..chart })
 }

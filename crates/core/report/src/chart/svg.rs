@@ -133,7 +133,7 @@ impl Svg {
             SHAPES[number % SHAPES.len()].iter().map(|(x, y)| (at.0 + x, at.1 + y)).collect();
         match path(&corners) {
             Some(path) => {
-                self.put(&format!(r#"<path class="{class}" d="{path}Z">{}</path>"#, tooltip(title)))
+                self.put(&format!(r#"<path class="{class}" d="{path}Z">{}</path>"#, tooltip(title)));
             }
             None => self.circle(&class, at, 3.5, title),
         }

@@ -1,6 +1,6 @@
 //! Plots one metric against another, with a mark for each row.
 
-use rumormill_results::{Better, Metric, Parameter, Row, Status, Summary, metric};
+use rumormill_results::{Better, Metric, Parameter, Row, Status, Summary, Threshold, metric};
 
 use super::{
     Chart, Drawing,
@@ -23,7 +23,7 @@ pub(crate) fn traded_metrics(summary: &Summary) -> Option<[Metric; 2]> {
 }
 
 /// Draws a line along the first setting for each combination of the others, and shades what fails a threshold.
-pub(crate) fn trade_off<'a>(summary: &Summary, metrics: [Metric; 2]) -> Drawing<'a> {
+pub(crate) fn trade_off<'a>(summary: &Summary, Threshold, metrics: [Metric; 2]) -> Drawing<'a> {
     let parameters = summary.parameters();
     let (along, others) = parameters.split_at(1);
     let mut plot = empty_plot(summary, metrics);
@@ -54,7 +54,7 @@ pub(crate) fn trade_off<'a>(summary: &Summary, metrics: [Metric; 2]) -> Drawing<
     let thresholds = summary.parsed_thresholds();
     let mut limits =
         thresholds.iter().filter(|limit| limit.tolerates(metrics[1]) && limit.selector().0.is_empty());
-    if let Some(limit) = limits.find_map(|limit| limit.value()) {
+    if let Some(limit) = limits.find_map(Threshold::value) {
         let corner = (f64::MAX, f64::MAX);
         plot.guides.push(Guide {
             class: "fault-time",
@@ -67,7 +67,7 @@ pub(crate) fn trade_off<'a>(summary: &Summary, metrics: [Metric; 2]) -> Drawing<
 }
 
 /// Draws each variant's Pareto front over its settings, with one chart per combination of the other parameters.
-pub(super) fn pareto_fronts<'a>(summary: &Summary, metrics: [Metric; 2]) -> Vec<Drawing<'a>> {
+pub(super) fn pareto_fronts<'a>(summary: &Summary, Threshold, metrics: [Metric; 2]) -> Vec<Drawing<'a>> {
     let parameters = summary.parameters();
     let is_only = parameters.len() == 1 && !summary.has_variants();
     let is_tunable = parameters.iter().any(Parameter::is_node_setting);
@@ -92,7 +92,7 @@ pub(super) fn pareto_fronts<'a>(summary: &Summary, metrics: [Metric; 2]) -> Vec<
             .captions
             .extend((!settings.is_empty()).then(|| format!("Labels name the {}.", nouns(&settings))));
         if has_order {
-            let caption = "Lines follow each variant's Pareto front, other settings are faded, and a ring marks the default.";
+            let caption = "Lines follow each variant's Pareto front, and a ring marks its default.";
             plot.chart.captions.push(caption.to_owned());
         }
 
@@ -118,7 +118,7 @@ pub(super) fn pareto_fronts<'a>(summary: &Summary, metrics: [Metric; 2]) -> Vec<
 }
 
 /// A chart whose axes fit all rows and thresholds.
-fn empty_plot(summary: &Summary, metrics: [Metric; 2]) -> LineChart {
+fn empty_plot(summary: &Summary, Threshold, metrics: [Metric; 2]) -> LineChart {
     let [x, y] = metrics.map(|metric| {
         let values = summary.rows.iter().filter_map(|row| row.metrics.valid(metric));
         let limits = Guide::thresholds(summary, metric).into_iter().map(|guide| guide.to.1.into());

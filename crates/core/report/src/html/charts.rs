@@ -25,7 +25,11 @@ pub(super) fn chart_grid(drawings: &[Drawing<'_>]) -> Markup {
 /// A card with a chart, or nothing if it has no data.
 pub(super) fn chart_card(draw: &dyn Fn(Size) -> Option<Chart>, size: Size) -> Markup {
     let Some((wide, narrow)) = draw(size).zip(draw(size.narrow())) else { return Markup::default() };
-    html! { figure.card data-chart=(wide.kind) { (heading(&wide.title, &wide.subtitle)) (versions(&wide, &narrow)) } }
+    html! { figure.card data-chart=(wide.kind) { (titled(&wide, &narrow)) } }
+}
+
+pub(super) fn titled(wide: &Chart, narrow: &Chart) -> Markup {
+    html! { (heading(&wide.title, &wide.subtitle)) (versions(wide, narrow)) }
 }
 
 pub(super) fn heading(title: &str, subtitle: &str) -> Markup {

@@ -2,10 +2,10 @@
 
 use maud::{Markup, html};
 use rumormill_protocol::{Unit, units};
-use rumormill_results::{Metric, Report, Row, Statistic, metric};
+use rumormill_results::{Metric, Report, Row, Statistic, Summary, metric};
 
 use super::{
-    charts::{card_width, heading, versions},
+    charts::{card_width, heading, titled, versions},
     tone_class,
 };
 use crate::{
@@ -13,10 +13,11 @@ use crate::{
         Chart, Size, color,
         scoreboard::{RowLabels, column, entries, relative_column},
     },
-    layout::featured::{cell, featured},
+    distribution::MAIN_HISTOGRAMS,
+    layout::featured::{cell, pictured},
 };
 
-/// The number of metrics in the first line of cards or columns.
+/// The number of metrics in the first line of a scoreboard.
 const LEADING: usize = 3;
 const COLUMN_GAP: f64 = 32.0;
 const TAILS: [Statistic; 3] = [Statistic::P90, Statistic::P99, Statistic::Max];
@@ -25,18 +26,26 @@ const TAILS: [Statistic; 3] = [Statistic::P90, Statistic::P99, Statistic::Max];
 const PARTS: [&str; 3] = ["Values", "Versions", "Transport and membership"];
 const PART_TYPES: [&[&str]; 2] = [&["full-state", "delta"], &["digest", "announce", "pull"]];
 
+/// The distributions get large cards, and other metrics small ones. The line with the main metric comes first.
 pub(super) fn cards(report: &Report, row: &Row) -> Markup {
-    let mut metrics = featured(&report.summary);
-    let shown: Vec<_> =
-        metrics.iter().take(LEADING).copied().filter(|metric| *metric == metric.base()).collect();
-    metrics.retain(|metric| !shown.iter().any(|base| TAILS.map(|tail| base.at(tail)).contains(metric)));
-    let (leading, others) = metrics.split_at(metrics.len().min(LEADING));
-    let size = Size { width: card_width(leading.len().max(1)), height: 140.0 };
+    let has_histogram = |metric: Metric| match report.histograms.first() {
+        Some(all) if all.iter().next().is_some() => all.get(metric).is_some(),
+        _ => true,
+    };
+    let metrics = pictured(&report.summary);
+    let (large, mut small): (Vec<Metric>, Vec<_>) =
+        metrics.iter().partition(|&&metric| MAIN_HISTOGRAMS.contains(&metric) && has_histogram(metric));
+    small.retain(|metric| !large.iter().any(|base| TAILS.map(|tail| base.at(tail)).contains(metric)));
 
-    html! {
-        div.cards { @for &metric in leading { (card(report, row, metric, Some(size))) } }
-        div.cards.minor { @for &metric in others { (card(report, row, metric, None)) } }
+    let size = Size { width: card_width(large.len().max(1)), height: 140.0 };
+    let mut lines = [
+        html! { div.cards { @for &metric in &large { (card(report, row, metric, Some(size))) } } },
+        html! { div.cards.minor { @for &metric in &small { (card(report, row, metric, None)) } } },
+    ];
+    if small.first() == metrics.first() {
+        lines.reverse();
     }
+    html! { @for line in lines { (line) } }
 }
 
 /// A value, with its histogram and its tail if it has a `size` for them.
@@ -51,16 +60,23 @@ fn card(report: &Report, row: &Row, metric: Metric, size: Option<Size>) -> Marku
             (heading(&titles.title, &titles.subtitle))
             p.big.(tone_class(value.tone)) { (value.text) " " small { (value.spread) } }
             @if let Some((wide, narrow)) = &charts { (versions(wide, narrow)) }
-            @if size.is_some() && metric.statistic.is_some() {
-                dl.stats {
-                    @for tail in TAILS {
-                        @let value = cell(&report.summary, row, metric.at(tail)).unwrap_or_default();
-                        @let is_peak = tail == Statistic::Max && metric.unit == Unit::Rate;
-                        div { dt { (if is_peak { "1 s peak" } else { tail.key() }) } dd.(tone_class(value.tone)) { (value.text) } }
-                    }
-                    @if let Some(count) = row.samples.of(metric) { div { dt { "samples" } dd { (units::count(count)) } } }
+            @if size.is_some() { (tail(&report.summary, row, metric)) }
+        }
+    }
+}
+
+fn tail(summary: &Summary, row: &Row, metric: Metric) -> Markup {
+    html! {
+        dl.stats {
+            @for statistic in TAILS {
+                @let value = cell(summary, row, metric.at(statistic)).unwrap_or_default();
+                @let is_peak = statistic == Statistic::Max && metric.unit == Unit::Rate;
+                div {
+                    dt { (if is_peak { "1 s peak" } else { statistic.key() }) }
+                    dd.(tone_class(value.tone)) { (value.text) }
                 }
             }
+            div { dt { "samples" } dd { (units::count(row.samples.of(metric).unwrap_or(0))) } }
         }
     }
 }
@@ -76,20 +92,22 @@ pub(super) fn scoreboard(report: &Report, metrics: &[Metric]) -> Markup {
     let names = relative_column(report, first_size);
 
     let figure = |metric, labels, size: Size| {
-        let wide = column(report, metric, labels, size)?;
-        let narrow = column(report, metric, RowLabels::Names, Size { height: 0.0, ..size.narrow() })?;
-        Some(
-            html! { figure data-chart=(wide.kind) { (heading(&wide.title, &wide.subtitle)) (versions(&wide, &narrow)) } },
-        )
+        let wide = column(report, metric, labels, size);
+        let narrow = column(report, metric, RowLabels::Names, Size { height: 0.0, ..size.narrow() });
+        html! {
+            @if let Some((wide, narrow)) = wide.zip(narrow) {
+                figure data-chart=(wide.kind) { (titled(&wide, &narrow)) }
+            }
+        }
     };
     html! {
         section.card.score {
-            figure.wide { (heading(&names.title, &names.subtitle)) (versions(&names, &Chart::default())) }
-            @for drawn in leading.iter().filter_map(|&metric| figure(metric, RowLabels::Values, first_size)) { (drawn) }
+            figure.wide { (titled(&names, &Chart::default())) }
+            @for &metric in leading { (figure(metric, RowLabels::Values, first_size)) }
         }
-        @for group in others.chunks(LEADING) {
+        @for group in others.chunks(LEADING + 1) {
             section.card.score {
-                @for &metric in group { (figure(metric, RowLabels::Names, size(group.len(), 0.0)).unwrap_or_default()) }
+                @for &metric in group { (figure(metric, RowLabels::Names, size(group.len(), 0.0))) }
             }
         }
     }
@@ -113,7 +131,7 @@ fn parts(row: &Row) -> Option<[Part; 3]> {
         part.bytes_per_second += value.number;
         part.types.push(format!("{name} {}", value.show(Unit::Rate)));
     }
-    (row.metrics.or_zero(metric::BANDWIDTH) > 0.0).then_some(parts)
+    (row.metrics.exact(metric::BANDWIDTH)? > 0.0).then_some(parts)
 }
 
 pub(super) fn bytes_card(report: &Report) -> Option<Markup> {
@@ -125,18 +143,35 @@ pub(super) fn bytes_card(report: &Report) -> Option<Markup> {
     Some(html! {
         section.card #bytes {
             (heading("Where the bytes go", "share of what each node sends"))
-            div.stack { @for (parts, entry) in &rows {
-                b { @if !is_single { span.swatch.(color(entry.color)) {} (entry.name) } }
-                div.bar { @for (index, part) in parts.iter().enumerate().filter(|(_, part)| part.bytes_per_second > 0.0) {
-                    @let percent = 100.0 * part.bytes_per_second / entry.row.metrics.or_zero(metric::BANDWIDTH);
-                    span.{ "part" (index) } style=(format!("flex: {percent:.1}")) title=(part.types.join("\n")) {
-                        @if percent >= 9.5 { (format!("{percent:.0}%")) }
+            div.stack {
+                @for (parts, entry) in &rows {
+                    b { @if !is_single { span.swatch.(color(entry.color)) {} (entry.name) } }
+                    (stacked_bar(parts))
+                }
+            }
+            ul.parts.single[is_single] {
+                @for (index, name) in PARTS.iter().enumerate() {
+                    li {
+                        span.swatch.{ "part" (index) } {}
+                        (name)
+                        @if is_single { " " b { (Unit::Rate.show(first[index].bytes_per_second)) } }
                     }
-                } }
-            } }
-            ul.parts.single[is_single] { @for (index, name) in PARTS.iter().enumerate() {
-                li { span.swatch.{ "part" (index) } {} (name) @if is_single { " " b { (Unit::Rate.show(first[index].bytes_per_second)) } } }
-            } }
+                }
+            }
         }
     })
+}
+
+fn stacked_bar(parts: &[Part]) -> Markup {
+    let total: f64 = parts.iter().map(|part| part.bytes_per_second).sum();
+    html! {
+        div.bar {
+            @for (index, part) in parts.iter().enumerate().filter(|(_, part)| part.bytes_per_second > 0.0) {
+                @let percent = 100.0 * part.bytes_per_second / total;
+                span.{ "part" (index) } style=(format!("flex: {percent:.1}")) title=(part.types.join("\n")) {
+                    @if percent >= 9.5 { (format!("{percent:.0}%")) }
+                }
+            }
+        }
+    }
 }

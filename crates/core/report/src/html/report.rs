@@ -19,7 +19,7 @@ use crate::{
     export,
     layout::{
         Block, Detail, Layout, all_metrics, differences,
-        featured::{featured, with_threshold},
+        featured::{featured, pictured, with_threshold},
         load::all_steps,
         rows, stages,
     },
@@ -59,7 +59,7 @@ fn run_page(report: &Report) -> Page {
     let summary = &report.summary;
     let lead = match &summary.rows[..] {
         [row] => cards(report, row),
-        _ => scoreboard(report, &featured(summary)),
+        _ => scoreboard(report, &pictured(summary)),
     };
 
     let timeline = timeline(&Timeline::new(report));
@@ -72,9 +72,10 @@ fn run_page(report: &Report) -> Page {
         div.cards { (bytes.unwrap_or_default()) (chart_card(&cumulative::spread(report), size)) }
     };
 
+    let percentiles = MAIN_HISTOGRAMS.map(|metric| cumulative::percentiles(report, metric));
     let folds = html! {
         @if !summary.changes_over_time() { (folded("Timeline", timeline)) }
-        (folded("Percentiles", chart_grid(&MAIN_HISTOGRAMS.map(|metric| cumulative::percentiles(report, metric)))))
+        (folded("Percentiles", chart_grid(&percentiles)))
     };
     Page { lead, body, folds, progress: None }
 }
@@ -116,7 +117,8 @@ fn ranking(summary: &Summary, traded: [Metric; 2]) -> Markup {
 fn load_page(summary: &Summary, layout: &Layout) -> Page {
     let charts: Vec<_> =
         load::sustained_chart(summary).into_iter().chain(load::step_charts(summary)).collect();
-    let folds = html! { @if summary.load.len() > 1 { (folded("Steps", blocks_card(&Vec::from_iter(all_steps(summary))))) } };
+    let steps: Vec<_> = all_steps(summary).filter(|_| summary.load.len() > 1).collect();
+    let folds = folded("Steps", blocks_card(&steps));
     Page { lead: chart_grid(&charts), body: blocks_card(&layout.blocks), folds, progress: None }
 }
 
@@ -136,9 +138,9 @@ fn scenarios(report: &Report) -> Markup {
         |toml: &str| html! { pre.scroll { @for line in toml.lines() { (redact_setting(line)) "\n" } } };
     match &report.scenario_toml {
         Some(toml) => listing(toml),
-        None => {
-            html! { @for run in &report.first_runs { h2 { (run.labels.variant) } (listing(&run.origin.scenario_toml)) } }
-        }
+        None => html! {
+            @for run in &report.first_runs { h2 { (run.labels.variant) } (listing(&run.origin.scenario_toml)) }
+        },
     }
 }
 

@@ -33,6 +33,10 @@ pub(super) fn checks(summary: &Summary) -> Vec<Notice> {
         passed.push(format!("no false positives{observed}"));
     }
 
+    if let Some(first) = passed.first_mut().filter(|_| !summary.load.is_empty()) {
+        first.insert_str(0, "in the steps that passed: ");
+    }
+
     let mut lines = vec![Notice::new(Tone::Bad, failed), Notice::new(Tone::Good, passed.join(", "))];
     let writing = rows.iter().filter(|row| row.samples.writes > 0);
     for reason in distinct(writing.clone().filter_map(|row| row.not_checked)) {
@@ -67,7 +71,7 @@ pub(super) fn threshold(result: &ThresholdResult) -> Notice {
     let failed: Vec<_> = result.checks.iter().filter(|check| !check.passed).collect();
     let mut outcome = match (&result.checks[..], &failed[..]) {
         ([only], _) => format!(": {only}"),
-        (_, []) => format!(" passes in all {rows} rows"),
+        (_, []) => " passes in every row".to_owned(),
         _ => format!(" fails in {} of {rows} rows", failed.len()),
     };
 

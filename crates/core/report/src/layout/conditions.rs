@@ -20,7 +20,8 @@ pub(super) fn describe(summary: &Summary) -> Vec<Fact> {
     let mut facts = describe_clusters(&clusters);
     let rows = summary.checked_rows();
     let saved = rows.iter().filter_map(|row| row.metrics.exact(metric::ZSTD_SAVED));
-    let saved = range(saved, |fraction| format!("{:.0}%", 100.0 * fraction));
+    let limit = if rows.len() > 1 { "up to " } else { "" };
+    let saved = saved.reduce(f64::max).map(|fraction| format!("{limit}{:.0}%", 100.0 * fraction));
     let strategies = distinct(summary.rows.iter().filter(|row| row.setup.is_some()).map(Row::strategy));
     for fact in &mut facts {
         match (fact.label.as_str(), &saved, &strategies[..]) {
@@ -206,7 +207,7 @@ fn workload(clusters: &[&Conditions]) -> String {
     parts.extend(counted(workloads.clone().filter_map(|workload| workload.writers), "writer", "writers"));
 
     let kinds = distinct(workloads.clone().filter_map(|workload| match workload.values.as_str() {
-        "json" => Some("generated JSON"),
+        "json" => Some("JSON values"),
         "random" => Some("random values"),
         "file" => Some("values from a file"),
         "trace" => Some("recorded values"),

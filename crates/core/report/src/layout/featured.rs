@@ -10,7 +10,7 @@ pub(crate) const CONVERGENCE_P99: Metric = metric::CONVERGENCE.at(Statistic::P99
 /// Fewer superseded or undelivered writes than this fraction aren't worth mentioning.
 pub(super) const NOTICEABLE_FRACTION: f64 = 0.05;
 
-/// Counts of things that went wrong, which are shown if they aren't zero. Each has the two lines of its heading.
+/// Counts of things that went wrong, with their headings. They are shown if they aren't zero.
 pub(super) const ERRORS: [(Metric, [&str; 2]); 12] = [
     (metric::UNDELIVERED, ["undelivered", "writes"]),
     (metric::UNDELIVERED_NEW, ["undelivered", "to new nodes"]),
@@ -74,6 +74,13 @@ pub(crate) fn featured(summary: &Summary) -> Vec<Metric> {
     let others = errors.iter().chain(&EXTRAS).map(|(metric, _)| *metric);
     metrics.extend(others.filter(|&metric| is_noteworthy(summary, metric)));
     distinct(metrics.into_iter().filter(|&metric| summary.has(metric)))
+}
+
+/// The featured metrics without those that a sentence covers well enough.
+pub(crate) fn pictured(summary: &Summary) -> Vec<Metric> {
+    let mut metrics = featured(summary);
+    metrics.retain(|metric| *metric != metric::SUPERSEDED || with_threshold(summary).contains(metric));
+    metrics
 }
 
 pub(crate) fn with_threshold(summary: &Summary) -> Vec<Metric> {

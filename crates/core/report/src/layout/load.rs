@@ -18,7 +18,10 @@ pub(super) fn blocks(summary: &Summary, detail: Detail) -> Vec<Block> {
         return steps(summary, 0);
     }
 
-    let causes = summary.load.iter().filter_map(|test| Some(Fact::new(test.name(), bottleneck(test)?)));
+    let causes = summary
+        .load
+        .iter()
+        .filter_map(|test| Some(Fact::new(test.name(), format!("bottleneck: {}", bottleneck(test)?))));
     let mut blocks = vec![Block::Table(table(summary)), Block::Facts(causes.collect())];
     if detail == Detail::AllMetrics {
         blocks.extend(all_steps(summary));
@@ -83,7 +86,7 @@ fn steps(summary: &Summary, test: usize) -> Vec<Block> {
     table.ranked_column(Priority::High, ["busiest", "CPU"], cpus);
     for metric in metric::DATA_LOSSES.into_iter().filter(|&metric| is_noteworthy(summary, metric)) {
         table.ranked_column(
-            Priority::Low,
+            Priority::Threshold,
             heading(metric),
             rows.iter().map(|row| cell(summary, row, metric)),
         );
@@ -91,13 +94,14 @@ fn steps(summary: &Summary, test: usize) -> Vec<Block> {
 
     let mut reasons = Vec::new();
     for (line, step) in table.rows.iter_mut().zip(steps) {
+        let rate = writes_per_second(step.rate);
         line.tone = Some(Tone::from_passed(step.has_passed()));
         line.is_best = summary.load[test].confirmed && summary.load[test].sustained == step.rate;
         if !step.has_passed() {
-            reasons.push(Fact::new(
-                format!("fails at {}", writes_per_second(step.rate)),
-                step.problems.join("; "),
-            ));
+            reasons.push(Fact::new(format!("fails at {rate}"), step.problems.join("; ")));
+        } else if step.rate > summary.load[test].highest_passing {
+            line.tone = Some(Tone::Warning);
+            reasons.push(Fact::new(format!("unsure at {rate}"), "passed, but too briefly to count"));
         }
     }
     vec![Block::Table(table), Block::Facts(reasons)]
@@ -141,11 +145,15 @@ pub(super) fn answer(summary: &Summary, nodes: &str) -> Option<String> {
 
 /// The margin and the bottleneck of a single test.
 pub(super) fn remark(test: &LoadResult) -> Option<String> {
-    let highest = writes_per_second(test.highest_passing);
-    Some(format!("The highest rate that passed is {highest}; {}.", bottleneck(test)?))
+    let mut text = format!("Bottleneck: {}.", bottleneck(test)?);
+    if test.confirmed && test.highest_passing > test.sustained {
+        let highest = writes_per_second(test.highest_passing);
+        text += &format!(" The sustained rate leaves a margin below {highest}, the highest that passed.");
+    }
+    Some(text)
 }
 
 fn bottleneck(test: &LoadResult) -> Option<String> {
     let cause = test.cause.as_ref().map_or("none up to --max-rate".to_owned(), LimitCause::to_string);
-    test.status.is_valid().then(|| format!("bottleneck: {cause}"))
+    test.status.is_valid().then_some(cause)
 }

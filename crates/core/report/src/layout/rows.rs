@@ -58,8 +58,9 @@ pub(crate) fn table(summary: &Summary, rows: &[&Row], metrics: &[Metric]) -> Tab
     let main = main_metric(summary);
     for &metric in metrics {
         let priority = match metric {
-            _ if metric == main || with_threshold(summary).contains(&metric) => Priority::Required,
-            CONVERGENCE_P99 | metric::DETECTION => Priority::Low,
+            _ if metric == main => Priority::Required,
+ _ if with_threshold(summary).contains(&metric) => Priority::Threshold,
+            CONVERGENCE_P99 | metric::DETECTION | metric::SUPERSEDED => Priority::Low,
             _ => Priority::High,
         };
         let largest = rows.iter().map(|row| row.metrics.or_zero(metric)).fold(0.0, f64::max);

@@ -5,7 +5,7 @@ use rumormill_results::{Report, Row, Statistic, Summary};
 
 use super::{
     Block, Cell, Fact, Priority, Table,
-    featured::{cell, featured, heading, with_threshold},
+    featured::{cell, heading, pictured, with_threshold},
 };
 use crate::distribution::MAIN_HISTOGRAMS;
 
@@ -13,7 +13,7 @@ pub(super) fn blocks(report: &Report, row: &Row) -> Vec<Block> {
     let summary = &report.summary;
     let mut facts = Vec::new();
     // A threshold has its own line.
-    for metric in featured(summary) {
+    for metric in pictured(summary) {
         if !MAIN_HISTOGRAMS.contains(&metric) && !with_threshold(summary).contains(&metric) {
             let text = row.metrics.get(metric).unwrap_or_default().show_with_stddev(metric.unit);
             facts.push(Fact::new(heading(metric).join(" "), text));
@@ -39,6 +39,6 @@ fn statistics(summary: &Summary, row: &Row) -> Table {
         let priority = if statistic == Statistic::P90 { Priority::Low } else { Priority::High };
         table.ranked_column(priority, ["", statistic.key()], cells);
     }
-    table.column(["", "samples"], metrics.map(|metric| row.samples.of(metric).map(units::count)));
+    table.column(["", "count"], metrics.map(|metric| row.samples.of(metric).map(units::count)));
     table
 }

@@ -25,6 +25,7 @@ pub(crate) struct Column {
 pub(crate) enum Priority {
     Low,
     High,
+    Threshold,
     Required,
 }
 
@@ -58,15 +59,17 @@ pub struct Cell {
     pub interval: Option<Interval>,
 }
 
-/// A change with its confidence interval, as positions from 0 to 1. No change is at 0.5.
+/// A change with its confidence interval. All values are fractions of the old value.
 #[derive(Clone, Copy, Debug)]
 pub struct Interval {
     /// The measured change.
     pub estimate: f64,
     /// The ends of the interval.
     pub ends: [f64; 2],
-    /// The range of changes that are too small to matter.
-    pub tolerated: [f64; 2],
+    /// The largest change that is too small to matter.
+    pub tolerance: f64,
+    /// How far the plot extends on either side of no change.
+    pub reach: f64,
 }
 
 /// The meaning of a color, in order of urgency.

@@ -72,7 +72,7 @@ pub(super) fn describe(summary: &Summary) -> String {
         // The cheapest row lost nothing.
         title
     } else if !losses.is_empty() {
-        format!("{title}, but {} {losses}", if rows.len() > 1 { "some rows have" } else { "ends with" })
+        format!("{title}, but {} {losses}", if rows.len() > 1 { "with a total of" } else { "ends with" })
     } else if values.any(|value| value.is_lower_bound) {
         format!("{title} (some figures are lower bounds)")
     } else {
@@ -95,7 +95,9 @@ fn answer(summary: &Summary) -> Option<String> {
 
     if summary.cheapest_passing.is_some() {
         let Some(row) = summary.rows.iter().find(|row| summary.is_cheapest(row)) else {
-            return Some("No setting passes without losing data or missing a crash".to_owned());
+            let has_passed = summary.rows.iter().any(|row| row.status == Status::Pass);
+            let ending = if has_passed { "without losing data or missing a crash" } else { "the thresholds" };
+            return Some(format!("No setting passes {ending}"));
         };
         let name = summary.row_label(row, &summary.parameters());
         return Some(format!("Cheapest passing setting: {name}, at {}", amount(row, metric::BANDWIDTH)?));
@@ -120,16 +122,29 @@ fn answer(summary: &Summary) -> Option<String> {
             let rank = if metric.is_latency() { "fastest" } else { "lowest" };
             Some(format!("{at}, {}, the {rank} of {}", claim(row, metric, &amount(row, metric)?), rows.len()))
         }
-        (rows, [axis]) if axis.is_numeric() && !summary.has_variants() => {
-            let row_at = |value: &String| rows.iter().find(|row| row.point.value(&axis.key) == *value);
-            let first = row_at(axis.values.first()?)?;
-            let last = row_at(axis.values.last()?)?;
-            let range = format!("{} to {}", amount(first, metric)?, amount(last, metric)?);
-            let [from, to] = [first, last].map(|row| axis.phrase(&row.point));
-            Some(format!("From {from} to {to}, {}", claim(first, metric, &range)))
-        }
+        (_, [axis]) if axis.is_numeric() => trend(summary, axis, metric),
         _ => None,
     }
+}
+
+/// The answers at both ends of a sweep along one axis.
+fn trend(summary: &Summary, axis: &Parameter, metric: Metric) -> Option<String> {
+    let variant = if summary.has_variants() { "full" } else { &summary.rows[0].variant };
+    let row_at = |value: &String| {
+        summary.rows.iter().find(|row| row.variant == variant && row.point.value(&axis.key) == *value)
+    };
+    let first = row_at(axis.values.first()?)?;
+    let last = row_at(axis.values.last()?)?;
+
+    let finding = if !summary.has_variants() {
+        claim(first, metric, &format!("{} to {}", amount(first, metric)?, amount(last, metric)?))
+    } else if metric == metric::BANDWIDTH && summary.rows.iter().any(|row| row.variant == "delta") {
+        let [low, high] = [first.relative?, last.relative?].map(ratio);
+        format!("full-state gossip sends {low} to {high} as much as delta gossip")
+    } else {
+        return None;
+    };
+    Some(format!("From {} to {}, {finding}", axis.phrase(&first.point), axis.phrase(&last.point)))
 }
 
 fn amount(row: &Row, metric: Metric) -> Option<String> {
@@ -154,7 +169,17 @@ fn gossip(strategy: &str) -> String {
 }
 
 /// A sentence or two that put the answer in perspective.
-pub(super) fn remark(summary: &Summary) -> Option<String> {
+pub(super) fn remark(summary: &Summary) -> String {
+    let rows = summary.checked_rows();
+    let superseded = rows.iter().map(|row| row.metrics.or_zero(metric::SUPERSEDED)).fold(0.0, f64::max);
+    let superseded = (superseded > NOTICEABLE_FRACTION).then(|| {
+        let limit = if rows.len() > 1 { "up to " } else { "" };
+        format!("Newer writes supersede {limit}{} in flight.", units::percent(superseded))
+    });
+    Vec::from_iter(context(summary).into_iter().chain(superseded)).join(" ")
+}
+
+fn context(summary: &Summary) -> Option<String> {
     if let [test] = &summary.load[..] {
         return load::remark(test);
     }

@@ -2,12 +2,12 @@
 
 use rumormill_protocol::text::{paragraph, width};
 
-use super::{Palette, paint};
+use super::{Palette, pad, paint};
 use crate::layout::{Cell, Priority, Table, TableRow, Tone};
 
 const GAP: &str = "  ";
 /// Long labels wrap before any column is dropped, but never below this width.
-const WRAPPED_LABEL_MIN: usize = 32;
+const WRAPPED_LABEL_MIN: usize = 26;
 /// Bars use the space that is left, if that is within these limits.
 const BAR_COLUMNS: [usize; 2] = [4, 12];
 
@@ -18,36 +18,42 @@ pub fn table(table: &Table, line_width: usize) -> String {
 
 /// To make the table fit, this drops constant columns, then the spreads, and then other columns by priority.
 pub(super) fn render(mut table: Table, line_width: usize, palette: Palette) -> String {
-    let mut notes = Vec::new();
+    let needed = |table: &Table| draw(table, WRAPPED_LABEL_MIN, 0, palette).width;
+    let mut constant = Vec::new();
     let mut hidden = Vec::new();
-    let room = loop {
-        let needed = draw(&table, WRAPPED_LABEL_MIN, 0, palette).width;
-        if needed <= line_width {
-            break line_width - needed;
-        }
-
+    while needed(&table) > line_width {
         let priority = |&column: &usize| table.columns[column].priority;
         let optional = (0..table.columns.len()).rev().filter(|column| priority(column) < Priority::Required);
         let is_constant = |&column: &usize| {
             table.rows.len() > 1
                 && cells(&table, column).all(|cell| cell.text == table.rows[0].cells[column].text)
         };
-        if let Some(column) = optional.clone().find(is_constant) {
+        if let Some(column) = optional.clone().filter(|column| priority(column) < Priority::Threshold).find(is_constant) {
             let value = table.rows[0].cells[column].text.clone();
-            notes.push(format!("Every row has {} {value}.", remove_column(&mut table, column)));
+            constant.insert(0, format!("{} = {value}", remove_column(&mut table, column)));
         } else if table.rows.iter().flat_map(|row| &row.cells).any(|cell| !cell.spread.is_empty()) {
-            table.rows.iter_mut().flat_map(|row| &mut row.cells).for_each(|cell| cell.spread.clear());
+            for cell in table.rows.iter_mut().flat_map(|row| &mut row.cells) {
+                cell.spread.clear();
+                hidden.extend((cell.interval.is_some() && hidden.is_empty()).then(|| "intervals".to_owned()));
+            }
         } else if let Some(column) = optional.min_by_key(priority) {
             hidden.insert(0, remove_column(&mut table, column));
         } else {
-            break 0;
+            break;
         }
-    };
-    if !hidden.is_empty() {
-        notes.push(format!("Only in the report: {}.", hidden.join(", ")));
+    }
+    let notes = [("In every row", constant), ("Only in the report", hidden)].map(|(label, columns)| {
+        if columns.is_empty() { String::new() } else { format!("{label}: {}.", columns.join(", ")) }
+    });
+
+    // Bars say more than the spreads of the other columns.
+    let has_bars = table.rows.iter().flat_map(|row| &row.cells).any(|cell| cell.bar.is_some());
+    if has_bars && needed(&table) + BAR_COLUMNS[1] >= line_width {
+        let others = table.rows.iter_mut().flat_map(|row| &mut row.cells).filter(|cell| cell.bar.is_none());
+        others.for_each(|cell| cell.spread.clear());
     }
 
-    let has_bars = table.rows.iter().flat_map(|row| &row.cells).any(|cell| cell.bar.is_some());
+    let room = line_width.saturating_sub(needed(&table));
     let bar_width = if has_bars && room > BAR_COLUMNS[0] { (room - 1).min(BAR_COLUMNS[1]) } else { 0 };
     let label_room = WRAPPED_LABEL_MIN + if has_bars { 0 } else { room };
     let notes = paragraph(line_width, "", &notes.join(" "));
@@ -66,6 +72,13 @@ fn remove_column(table: &mut Table, column: usize) -> String {
     table.columns.remove(column).name()
 }
 
+/// Unlike prose, a label may break within a word.
+fn wrap_label(label: &str, room: usize) -> String {
+    let words = label.split(' ').map(|word| Vec::from_iter(word.chars()));
+    let pieces = words.flat_map(|word| Vec::from_iter(word.chunks(room).map(String::from_iter)));
+    paragraph(room, "", &Vec::from_iter(pieces).join(" "))
+}
+
 struct Drawn {
     text: String,
     /// The width without the section headings.
@@ -76,16 +89,15 @@ fn draw(table: &Table, label_room: usize, bar_width: usize, palette: Palette) ->
     let is_indented = table.rows.iter().any(|row| row.cells.is_empty() || row.tone.is_some());
     let indent = if is_indented { GAP } else { "" };
     let rows: Vec<_> = table.rows.iter().filter(|row| !row.cells.is_empty()).collect();
-    let labels: Vec<_> =
-        rows.iter().map(|row| paragraph(label_room - indent.len(), "", &row.label)).collect();
+    let labels: Vec<_> = rows.iter().map(|row| wrap_label(&row.label, label_room - indent.len())).collect();
     let label_width =
         labels.iter().flat_map(|label| label.lines()).map(width).fold(width(&table.title), usize::max);
 
-    let mut lines = Vec::from(["", &table.title].map(|title| format!("{indent}{title:label_width$}")));
+    let mut lines = Vec::from(["", &table.title].map(|title| format!("{indent}{}", pad(title, label_width))));
     for (row, label) in rows.iter().zip(&labels) {
         let symbol = row.tone.map_or(indent.to_owned(), |tone| format!("{} ", tone.symbol()));
         let first = label.lines().next().unwrap_or_default();
-        lines.push(format!("{}{first:label_width$}", palette.tone(row.tone).apply_to(symbol)));
+        lines.push(format!("{}{}", palette.tone(row.tone).apply_to(symbol), pad(first, label_width)));
     }
     for column in 0..table.columns.len() {
         let gap = if column > 0 || label_width > 0 { GAP } else { "" };
@@ -121,7 +133,8 @@ fn draw_column(
     let spread_width = cells(table, column).map(|cell| width(&cell.spread)).max().unwrap_or(0);
     let mut parts = Vec::from(table.columns[column].heading.clone());
     for (row, cell) in rows.iter().zip(cells(table, column)) {
-        let mark = if cell.tone == Some(Tone::Bad) && !palette.has_color { "✗ " } else { "" };
+        let needs_mark = cell.tone == Some(Tone::Bad) && !palette.has_color && cell.interval.is_none();
+        let mark = if needs_mark { "✗ " } else { "" };
         let style = palette.tone(cell.tone);
         let style = if cell.is_strong || row.is_best { style.bold() } else { style };
         let spread = if spread_width > 0 { format!(" {:spread_width$}", cell.spread) } else { String::new() };

@@ -1,7 +1,7 @@
 //! The charts of synthetic comparisons and sweeps.
 
 use rumormill_report::chart::Plot;
-use rumormill_results::{Run, SeriesInterval, TimeSeries, metric};
+use rumormill_results::{Run, SeriesInterval, TimeSeries, format::distinct, metric};
 
 use crate::support::{SATURATED, Synthetic, file, named, report, run};
 
@@ -33,7 +33,11 @@ fn charts_use_the_key_with_the_most_numbers_and_logarithmic_axes_for_large_range
     assert!(page.contains(">nodes</text>"), "{page}");
     assert!(!page.contains("log scale"), "{page}");
     assert!([">fanout 2</text>", ">fanout 3</text>"].iter().all(|line| page.contains(line)), "{page}");
-    assert_eq!(attributes(&page, "data-chart"), ["lines"], "a metric that is always 0 has no chart");
+    assert_eq!(
+        attributes(&page, "data-chart"),
+        ["lines", "convergence"],
+        "no line for a metric that is always 0"
+    );
 
     let page = html(&points(&[20, 50, 2_000]));
     assert!(page.contains("log scale"), "{page}");
@@ -50,7 +54,7 @@ fn charts_use_the_key_with_the_most_numbers_and_logarithmic_axes_for_large_range
 
     let words = ["push", "pull"].map(|way| run("delta", 5.0).at(&format!("spread={way}")));
     let page = html(&words);
-    assert_eq!(attributes(&page, "data-chart"), ["bars"], "keys with names get bars");
+    assert_eq!(attributes(&page, "data-chart"), ["bandwidth"], "keys with names get bars");
     assert!(page.contains(">spread push</text>"), "{page}");
     assert!(page.contains(">spread pull</text>"), "{page}");
 }
@@ -68,7 +72,7 @@ fn a_chart_of_three_keys_has_panels_with_equal_axes_and_names_instead_of_keys() 
     }
 
     let chart = plot(&runs, "bandwidth");
-    for text in [">50 nodes: ", ">200 nodes: ", ">packet loss 5%<", ">fanout<", &named("bandwidth").label()] {
+    for text in [">50 nodes: ", ">200 nodes: ", ">packet loss 5%<", ">fanout<", "Bandwidth"] {
         assert!(chart.contains(text), "{text}: {chart}");
     }
     assert!(!chart.contains("cluster.nodes<"), "{chart}");
@@ -81,7 +85,7 @@ fn a_chart_of_three_keys_has_panels_with_equal_axes_and_names_instead_of_keys() 
 
 /// A latency that was cut short by the end of the run must not look like a measurement.
 #[test]
-fn a_lower_bound_has_an_open_mark_an_arrow_and_its_sign() {
+fn a_lower_bound_has_an_arrow_and_its_sign() {
     let chart = |is_lower_bound| {
         let runs = [10, 20, 40].map(|nodes| {
             let run = run("delta", 1.0).at(&format!("cluster.nodes={nodes}"));
@@ -99,8 +103,6 @@ fn a_lower_bound_has_an_open_mark_an_arrow_and_its_sign() {
     assert!(bound.contains("lower bound"), "{bound}");
     assert!(!exact.contains("&gt; "), "{exact}");
     assert!(!exact.contains("lower bound"), "{exact}");
-    let open = |chart: &str| chart.matches("<circle fill=\"#ffffff\"").count();
-    assert_eq!([open(&exact), open(&bound)], [0, 1], "{bound}");
 }
 
 #[test]
@@ -136,6 +138,12 @@ fn trade_off_chart(runs: &[Run], name: &str) -> Option<String> {
     Plot { axes: Some(["bandwidth", name].map(named)), ..Plot::default() }.draw(&report(runs))
 }
 
+/// Whether each mark is on the Pareto front, line by line and from left to right. The others are faded.
+fn front(chart: &str) -> Vec<bool> {
+    let marks = chart.lines().filter(|line| line.contains("B/s</title>"));
+    marks.map(|mark| !mark.contains("opacity")).collect()
+}
+
 #[test]
 fn the_best_settings_are_the_pareto_front_of_the_valid_and_finished_runs() {
     let mut runs = [
@@ -149,9 +157,9 @@ fn the_best_settings_are_the_pareto_front_of_the_valid_and_finished_runs() {
     runs[2].conditions.settings.clear();
 
     let chart = trade_off_chart(&runs, "convergence").expect("a chart");
-    assert_eq!(attributes(&chart, "data-best"), ["false", "true", "true", "false", "true"]);
-    assert_eq!(attributes(&chart, "data-default"), ["false", "false", "false", "true", "false"]);
-    assert!(!chart.contains("dasharray"));
+    assert_eq!(front(&chart), [false, true, true, false, true]);
+    assert_eq!(chart.matches("<circle fill=\"none\"").count(), 1, "the default has a ring");
+    assert!(!chart.contains("(model)"));
 }
 
 #[test]
@@ -162,42 +170,49 @@ fn pareto_front_maximizes_reliability() {
             .with(|variant| variant.metrics.set(metric::RELIABILITY, fraction))
     });
     let chart = trade_off_chart(&runs, "reliability").expect("a chart");
-    assert_eq!(attributes(&chart, "data-best"), ["true", "true", "false"]);
+    assert_eq!(front(&chart), [true, true, false]);
 }
 
 #[test]
 fn pareto_fronts_are_per_protocol_and_network() {
     let mut runs = [
-        trade("protocol=foca, network.loss=0", 1.0, 1.0),
-        trade("protocol=foca, network.loss=0.05", 2.0, 2.0),
-        trade("protocol=serf, network.loss=0", 3.0, 3.0),
+        trade("node.fanout=1, network.loss=0", 1.0, 1.0),
+        trade("node.fanout=2, network.loss=0.05", 2.0, 2.0),
+        trade("node.fanout=3, network.loss=0", 3.0, 3.0).with(|run| run.labels.variant = "serf".into()),
     ];
     runs[2].conditions.model_of = Some("serf 0.10".into());
     assert_eq!(trade_off_chart(&runs[..1], "convergence"), None);
 
     let chart = trade_off_chart(&runs, "convergence").expect("a chart");
-    assert_eq!(attributes(&chart, "data-best"), ["true"; 3]);
+    assert_eq!(front(&chart), [true; 3]);
     assert!(chart.contains("packet loss 5"));
-    assert!(chart.contains("dasharray"));
+    assert!(chart.contains("(model)"));
 }
 
 #[test]
 fn pareto_front_does_not_compare_cluster_sizes() {
     let runs = [trade("cluster.nodes=10", 1.0, 1.0), trade("cluster.nodes=20", 2.0, 2.0)];
     let chart = trade_off_chart(&runs, "convergence").expect("a chart");
-    assert_eq!(attributes(&chart, "data-best"), ["true"; 2]);
+    assert_eq!(front(&chart), [true; 2]);
     assert!(!chart.contains("Pareto front"));
 }
 
 #[test]
-fn each_variant_has_its_own_color() {
-    let page = html(&[run("serf", 5_590.0), run("foca", 300.0)]);
-    let (_, body) = page.split_once("<main>").expect("a page");
-    for (name, color) in [("serf", "fill s15"), ("foca", "fill s2")] {
-        let bars: Vec<_> = body.lines().filter(|line| line.contains(&format!("<title>{name}: "))).collect();
-        assert!(bars.len() > 1, "{bars:?}");
-        assert!(bars.iter().all(|bar| bar.contains(color)), "{bars:?}");
-    }
+fn a_strategy_keeps_its_color_in_any_company() {
+    let colors = |names: &[&str]| -> Vec<String> {
+        let page = html(&Vec::from_iter(names.iter().map(|name| run(name, 300.0))));
+        let marks =
+            names.iter().map(|name| page.lines().find(|line| line.contains(&format!("<title>{name}<"))));
+        marks
+            .map(|mark| (*attributes(mark.expect("a mark"), "class").last().expect("a class")).to_owned())
+            .collect()
+    };
+
+    let strategies =
+        colors(&["full", "digest", "delta", "delta-push", "delta-tree", "rumor", "merkle", "iblt"]);
+    let mixed = colors(&["delta", "mine", "serf", "yours"]);
+    assert_eq!(mixed[0], strategies[2]);
+    assert_eq!(distinct([strategies, mixed].concat()).len(), 11);
 }
 
 #[test]
@@ -213,23 +228,12 @@ fn standalone_charts_use_only_portable_svg() {
 }
 
 #[test]
-fn bars_are_proportional_and_a_log_scale_has_dots() {
-    let chart = |ratio: f64| plot(&[run("full", 1e3 * ratio), run("delta", 1e3)], "bandwidth");
-    // The first rectangle is the background.
-    let bars = |chart: &str| -> Vec<f64> {
-        chart
-            .split("<rect")
-            .skip(2)
-            .map(|bar| attributes(bar, "width")[0].parse().expect("a number"))
-            .collect()
-    };
-
-    let lengths = bars(&chart(48.0));
+fn bars_are_proportional() {
+    let chart = plot(&[run("full", 48e3), run("delta", 1e3)], "bandwidth");
+    // The background comes first, and each bar follows a swatch.
+    let bars = chart.split("<rect").skip(3).step_by(2);
+    let lengths: Vec<f64> = bars.map(|bar| attributes(bar, "width")[0].parse().expect("a number")).collect();
     assert!((lengths[0] / lengths[1] - 48.0).abs() < 0.5, "{lengths:?}");
-
-    let logarithmic = chart(5_000.0);
-    assert!(logarithmic.contains("log scale") && bars(&logarithmic).is_empty(), "{logarithmic}");
-    assert_eq!(logarithmic.matches("<circle").count(), 2);
 }
 
 #[test]

@@ -22,7 +22,7 @@ fn a_busy_machine_invalidates_latencies_and_a_saturated_one_all_metrics() {
     let text = summary(&[full.problem(SATURATED), digest.problem(BUSY), delta]);
     assert_eq!(row(&text, "full [1]"), ["500 B/s !", "–", "800 µs !", "800 µs !", "INVALID"]);
     assert_eq!(row(&text, "digest [1]"), ["500 B/s", "–", "800 µs !", "800 µs !", "INVALID"]);
-    assert_eq!(row(&text, "delta"), ["500 B/s", "1.00×", "800 µs", "800 µs", "OK"]);
+    assert_eq!(row(&text, "delta"), ["500 B/s", "1.00×", "800 µs", "800 µs", "–"]);
 }
 
 #[test]
@@ -55,9 +55,8 @@ fn rows_without_the_state_of_the_others_are_marked() {
     };
 
     let mixed = summary(&[stateful("delta"), run("other", 1.0)]);
-    assert_eq!(row(&mixed, "delta")[2..], ["100 kB"]);
-    assert_eq!(row(&mixed, "other")[2..], ["none"]);
-    assert_eq!(row(&summary(&[stateful("delta"), stateful("other")]), "other").len(), 2);
+    assert!(mixed.contains("no state to replicate for other\n"), "{mixed}");
+    assert!(!summary(&[stateful("delta"), stateful("other")]).contains("no state"));
 }
 
 #[test]
@@ -68,8 +67,8 @@ fn a_library_without_checksums_is_marked() {
     });
 
     let text = summary(&[run("delta", 1.0), unchecked]);
-    assert_eq!(row(&text, "delta")[2..], ["–"]);
-    assert_eq!(row(&text, "other")[2..], ["not checked"]);
+    assert!(text.contains("? values not checked for other:"), "{text}");
+    assert!(!text.contains("replicas equal"), "{text}");
 }
 
 #[test]
@@ -82,7 +81,7 @@ fn a_percentile_of_few_samples_is_shown_with_their_number() {
 }
 
 #[test]
-fn columns_that_do_not_fit_continue_in_a_table_with_the_same_keys() {
+fn a_wide_table_stays_whole_and_keeps_the_metrics_with_thresholds() {
     let runs = [
         run("delta", 2_000.0)
             .writes(&[(1_000, 800)])
@@ -91,9 +90,9 @@ fn columns_that_do_not_fit_continue_in_a_table_with_the_same_keys() {
         run("full", 84_200.0).problem(SATURATED).at("cluster.nodes=10, node.preset=lan"),
     ];
     let text = render(&evaluate(&runs, "bandwidth-node-p99 < 1kB/s"), Detail::Summary);
-    assert!(text.contains("  bandwidth-node-p99"), "a metric with a threshold has a column: {text}");
-    let rows: Vec<_> = text.lines().filter(|line| line.starts_with("delta ")).collect();
-    assert!(rows.len() > 1, "{text}");
+    assert!(text.contains("  bandwidth-node"), "a metric with a threshold has a column: {text}");
+    let rows: Vec<_> = text.lines().filter(|line| line.starts_with("✓ delta ")).collect();
+    assert_eq!(rows.len(), 1, "{text}");
     assert!(rows.iter().all(|row| row.contains("1,000") && row.contains("memberlist-lan")), "{text}");
     assert!(text.lines().all(|line| line.chars().count() <= 80), "{text}");
 }

@@ -7,3 +7,4 @@ mod layout;
 mod metric_table;
 mod models;
 mod support;
+mod titles;

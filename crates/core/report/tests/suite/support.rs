@@ -142,11 +142,15 @@ pub(crate) fn column(table: &str, name: &str) -> Vec<String> {
     reader.records().map(|record| record.expect("valid CSV")[index].to_owned()).collect()
 }
 
-/// The cells after this label in the terminal, including those in continuation tables.
+/// The cells after this label in the terminal, without the row's symbol and its bar.
 pub(crate) fn row<'a>(text: &'a str, label: &str) -> Vec<&'a str> {
-    let lines = text.lines().filter_map(|line| line.trim_start().strip_prefix(label)?.strip_prefix("  "));
-    let cells: Vec<_> =
-        lines.flat_map(|line| line.split("  ")).map(str::trim).filter(|cell| !cell.is_empty()).collect();
+    let lines = text.lines().map(|line| line.trim_start_matches([' ', '✓', '✗']));
+    let lines = lines.filter_map(|line| line.strip_prefix(label)?.strip_prefix("  "));
+    let cells: Vec<_> = lines
+        .flat_map(|line| line.split("  "))
+        .map(|cell| cell.trim_matches([' ', '━', '╸']))
+        .filter(|cell| !cell.is_empty())
+        .collect();
     assert!(!cells.is_empty(), "no row {label:?} in\n{text}");
     cells
 }

@@ -284,6 +284,7 @@ impl Problem {
             Self::RunFailed
             | Self::NothingMeasured
             | Self::IncompleteBoot { .. }
+            | Self::NoCrashRound
             | Self::IncompleteState { .. }
             | Self::LostNodes { .. }
             | Self::LostHost { .. }

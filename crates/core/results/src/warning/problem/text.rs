@@ -35,12 +35,13 @@ impl fmt::Display for Problem {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Interrupted => write!(out,
-                "The run was interrupted, so the metrics cover only part of it. {RERUN_HINT}"),
+                "The run was interrupted, so the metrics cover only part of it. Let it finish if it has \
+                 to pass a threshold or `diff`."),
             Self::MissingVariant => write!(out,
                 "The command stopped before all runs were measured. {RERUN_HINT}"),
             Self::NoCrashRound => write!(out,
                 "The crash round was skipped because the cluster had not recovered from its faults. Let \
-                 every fault end, or increase phases.cool_down."),
+                 every fault end, increase phases.cool_down, or set phases.crash_round to false."),
             Self::RunFailed => write!(out,
                 "The cluster failed to start or stopped early. See standard error for the cause."),
             Self::NothingMeasured => write!(out,

@@ -1,0 +1,64 @@
+//! Tables, including the confidence intervals that `diff` draws in them.
+
+use maud::{Markup, html};
+
+use super::tone_class;
+use crate::layout::{Interval, Table, TableRow};
+
+/// A table that scrolls sideways if it is too wide. A column with intervals is followed by their plot.
+pub(super) fn render(table: &Table) -> Markup {
+    let first_interval = |column: usize| table.rows.iter().find_map(|row| row.cells.get(column)?.interval);
+    html! {
+        div.scroll { table {
+            thead { tr {
+                th { (table.title) }
+                @for (index, column) in table.columns.iter().enumerate() {
+                    th scope="col" { (column.name()) }
+                    @if let Some(interval) = first_interval(index) { th.plot { (axis(interval.reach)) } }
+                }
+            } }
+            @for row in &table.rows {
+                @if row.cells.is_empty() {
+                    tr { th scope="rowgroup" colspan=(table.columns.len() + 1) { (row.label) } }
+                } @else {
+                    tr.best[row.is_best] { (cells(row)) }
+                }
+            }
+        } }
+    }
+}
+
+fn cells(row: &TableRow) -> Markup {
+    html! {
+        th scope="row" {
+            @if let Some(tone) = row.tone { span.(tone_class(row.tone)) { (tone.symbol()) } "\u{a0}" }
+            (row.label)
+        }
+        @for cell in &row.cells {
+            @let class = tone_class(cell.tone);
+            td class=[cell.tone.and(Some(class))] title=[&cell.tooltip] {
+                (cell.text)
+                @if !cell.spread.is_empty() { " " small { (cell.spread) } }
+            }
+            @if let Some(interval) = cell.interval { td.plot.(class) title=[&cell.tooltip] { (plot(interval)) } }
+        }
+    }
+}
+
+fn axis(reach: f64) -> Markup {
+    let end = format!("{:.0}%", 100.0 * reach);
+    html! { div { span { "−" (end) } span { "tolerated" } span { "+" (end) } } }
+}
+
+fn plot(Interval { estimate, ends, tolerance, reach }: Interval) -> Markup {
+    let x = |change: f64| format!("{:.1}%", (50.0 + 50.0 * change / reach).clamp(0.0, 100.0));
+    let tolerated = format!("{:.1}%", 100.0 * (tolerance / reach).min(1.0));
+    html! {
+        svg {
+            rect.phase.key x=(x(-tolerance)) width=(tolerated) height="100%" {}
+            line.thin.key x1="50%" x2="50%" y2="100%" {}
+            line.solid x1=(x(ends[0])) x2=(x(ends[1])) y1="50%" y2="50%" {}
+            circle.spot cx=(x(estimate)) cy="50%" r="4" {}
+        }
+    }
+}
