@@ -25,7 +25,7 @@ pub(crate) struct CaseOptions {
     /// Unmodified programs to run as nodes, such as serf,chitchat
     ///
     /// Accepts recipe files and the names of built-in recipes. Can be combined with --protocol. Linux only.
-    #[arg(long, value_name = "NAME|FILE.toml,...", value_delimiter = ',')]
+    #[arg(long, hide_short_help = true, value_name = "NAME|FILE.toml,...", value_delimiter = ',')]
     program: Vec<String>,
 
     /// Simulate your own library, such as 'python3 gossip.py'

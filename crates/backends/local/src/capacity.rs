@@ -227,7 +227,7 @@ mod tests {
         assert!(error.contains("9,999"), "{error}");
         assert!(error.contains("--processes 2"), "{error}");
 
-        let few_descriptors = Resources { descriptors: Some(10_079), ..machine() };
+        let few_descriptors = Resources { descriptors: Some(9_000), ..machine() };
         let error = rejection(
             &["cluster.nodes=10000", "clock=stepped", "network.latency=1ms"],
             true,
@@ -277,7 +277,7 @@ mod tests {
     fn force_overrides_estimates_but_not_hard_limits() {
         let fast = ["cluster.nodes=10000", "node.protocol_period=100ms", "node.probe_timeout=50ms"];
         let error = rejection(&fast, false, &machine()).expect("rate should exceed capacity");
-        assert!(error.contains("9.30 cores"), "{error}");
+        assert!(error.contains("15 cores"), "9.3 plus headroom: {error}");
         assert!(error.contains("--force"), "{error}");
         assert_eq!(rejection(&fast, true, &machine()), None);
 

@@ -9,8 +9,7 @@ use crate::{cases::CaseOptions, sweep};
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
-  rumormill compare --sync full,delta
-  rumormill compare --nodes 10k
+  rumormill compare --sync full,delta --nodes 10k
   rumormill compare --on sim --protocol rumormill,foca";
 
 pub(crate) const DETAILS: &str = "\

@@ -25,10 +25,10 @@ pub(super) fn decorate(parser: Command, registry: &Registry) -> Command {
 /// Assigns headings by option ID, so that an option is in the same group in every command.
 fn with_heading(option: Arg) -> Arg {
     let heading = match option.get_id().as_str() {
-        "protocol" | "program" | "library" | "sync" => "Protocol",
-        "file" | "preset" | "nodes" | "duration" | "rate" | "max_rate" | "workload" | "values" | "fanout"
-        | "spread" | "calls" | "stop" | "k" | "value_size" | "state_size" | "writers" | "topology"
-        | "trace" | "change" | "seed" | "set" | "interval" | "latency" | "loss" => "Scenario",
+        "protocol" | "program" | "library" | "sync" | "file" | "preset" | "nodes" | "duration" | "rate"
+        | "max_rate" | "workload" | "values" | "fanout" | "spread" | "calls" | "stop" | "k"
+        | "value_size" | "state_size" | "writers" | "topology" | "trace" | "change" | "seed" | "set"
+        | "interval" | "latency" | "loss" => "Scenario",
         "on" | "hosts" | "clock" | "processes" | "force" | "dry_run" | "jobs" | "repetitions"
         | "thresholds" => "Execution",
         "faults" | "budget" | "invariants" | "threshold" | "min_effect" | "only" => "Checks",

@@ -26,7 +26,7 @@ pub(crate) struct KeysArgs {
     /// A key, table or word to look up, or `metrics` to list the metrics
     #[arg(value_name = "WORD")]
     pub(crate) word: Option<String>,
-    /// Show the node keys of this protocol [default: rumormill, or all in a search]
+    /// Show this protocol's node keys [default: rumormill, or all in a search]
     #[arg(long, value_name = "NAME", conflicts_with_all = ["all", "markdown", "schema"])]
     pub(crate) protocol: Option<String>,
     /// List all metrics rather than the most useful ones

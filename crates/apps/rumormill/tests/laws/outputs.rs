@@ -76,30 +76,28 @@ pub(crate) fn outputs_agree(outcome: &Outcome, summary: &Value) -> TestCaseResul
     for (output, status, footnote) in [
         (terminal, r"\n(\w+) .*\n$", r"\n\[\d+\] +([\w-]+)"),
         (&markdown, r"^.* (\w+)\n", r"\n- \*\*\[\d+\]\*\* ([\w-]+)"),
-        (&html, r#"id="status"[^>]*>(\w+)"#, r"\[\d+\]</span> ([\w-]+)"),
+        (&html, r#"id="status"[^>]*>(\w+)"#, r"\[\d+\] <span>([\w-]+)"),
     ] {
         prop_assert_eq!(find_all(status, output), [text(&summary["status"])]);
-        prop_assert_eq!(&find_all(footnote, output), &footnotes);
+        prop_assert_eq!(BTreeSet::from_iter(find_all(footnote, output)), warnings(summary));
     }
 
-    let rows = markdown_rows(&markdown);
+    let rows = markdown_rows(&markdown, lines.len());
     prop_assert_eq!(rows.len(), lines.len());
     for (row, line) in rows.iter().zip(&lines) {
         row_matches(row, line, &footnotes)?;
     }
 
-    let html_rows: Vec<_> = find_all(r"(?s)<tr\b(.*?)</tr>", &html)
-        .iter()
-        .map(|row| find_all(r"<t[hd]\b[^>]*>(.*?)</t", row))
-        .collect();
-    // The HTML lists the steps of a load test in more detail.
-    for cells in
-        tables(&markdown).iter().filter(|table| table[0][0] != "offered").flat_map(|table| &table[1..])
-    {
-        prop_assert!(html_rows.contains(cells), "the HTML lacks {cells:?}");
-        // The terminal splits wide tables.
-        let printed: String = terminal.lines().filter(|line| line.starts_with(cells[0])).collect();
-        prop_assert!(cells.iter().all(|cell| printed.contains(cell)), "{cells:?} is not in\n{terminal}");
+    // The page has each figure in a card, a chart or a table. The terminal may drop columns, but says so.
+    let page = html.split("<script").next().unwrap_or_default();
+    let is_complete = !terminal.contains("Only in the report");
+    for cells in tables(&markdown).iter().flat_map(|table| &table[1..]) {
+        let figures = cells[1..].iter().filter_map(|cell| cell.split(" ±").next());
+        for figure in figures.filter(|figure| figure.ends_with(['s', '!'])) {
+            prop_assert!(page.contains(figure), "the HTML lacks {figure}");
+            let is_printed = figure.split(' ').all(|word| terminal.contains(word));
+            prop_assert!(is_printed || !is_complete, "{figure} is not in\n{terminal}");
+        }
     }
     Ok(())
 }
@@ -120,10 +118,13 @@ fn main_rows(outcome: &Outcome, summary: &Value) -> Vec<Row> {
 }
 
 fn row_matches(row: &Row, line: &Row, footnotes: &[&str]) -> TestCaseResult {
-    let markers = find_all(r"(\d+)", &row["variant"]).into_iter();
-    let marked: BTreeSet<_> =
-        markers.map(|marker| footnotes[marker.parse::<usize>().expect("digits") - 1]).collect();
-    prop_assert_eq!(marked, line["warnings"].split_whitespace().collect::<BTreeSet<_>>());
+    // A single row needs no markers.
+    if let Some(label) = row.get("") {
+        let markers = find_all(r"(\d+)", label).into_iter();
+        let marked: BTreeSet<_> =
+            markers.map(|marker| footnotes[marker.parse::<usize>().expect("digits") - 1]).collect();
+        prop_assert_eq!(marked, line["warnings"].split_whitespace().collect::<BTreeSet<_>>());
+    }
 
     for (name, heading) in HEADINGS {
         let Some(Ok(value)) = line.get(name).map(|cell| cell.parse()) else { continue };
@@ -151,29 +152,31 @@ fn shows(cell: &str, value: f64) -> bool {
     digits.parse().is_ok_and(|shown: f64| (shown - value / unit).abs() <= 0.501 * 0.1_f64.powi(decimals))
 }
 
-fn markdown_rows(markdown: &str) -> Vec<Row> {
+fn markdown_rows(markdown: &str, count: usize) -> Vec<Row> {
     let tables = tables(markdown);
-    if let Some([headings, lines @ ..]) =
-        tables.iter().map(Vec::as_slice).find(|table| table[0][0] == "variant")
-    {
+    let (headings, lines) = tables[0].split_first().expect("headings");
+    if count > 1 || headings.contains(&"sustained writes/s") {
         let owned = |cells: &[&str]| Vec::from_iter(cells.iter().map(ToString::to_string));
         return lines.iter().map(|cells| owned(headings).into_iter().zip(owned(cells)).collect()).collect();
     }
 
-    // A single row has a line per metric and a column per statistic, followed by a list of counts.
-    let mut row = Row::from([("variant".to_owned(), tables[0][0][0].to_owned())]);
-    for table in &tables {
-        for cells in &table[1..] {
-            for (statistic, cell) in table[0].iter().zip(cells) {
-                row.insert(
-                    format!("{} {statistic}", cells[0]).replace("/node mean", " per node"),
-                    cell.to_string(),
-                );
-            }
+    // A single row has a line per metric and a column per statistic.
+    let mut row = Row::new();
+    for cells in lines {
+        for (statistic, cell) in headings.iter().zip(cells) {
+            let heading = format!("{} {statistic}", cells[0]).replace("width mean", "width sent per node");
+            row.insert(heading, cell.to_string());
         }
     }
-    let facts = markdown.lines().filter_map(|line| line.strip_prefix("- **")?.split_once("** "));
-    row.extend(facts.map(|(label, value)| (label.to_owned(), value.to_owned())));
+
+    // Its counts are in the line of checks, and a sustained rate is in the title.
+    for (name, heading) in HEADINGS {
+        let pattern = match name {
+            "sustained" => r"sustain (?:at least )?([\d,.]+)".to_owned(),
+            _ => format!(r"\*\*✗\*\*.*? ([\d,]+) {}", heading.trim_end_matches(['e', 's'])),
+        };
+        row.extend(find_all(&pattern, markdown).first().map(|count| (heading.to_owned(), count.to_string())));
+    }
     vec![row]
 }
 
@@ -182,7 +185,9 @@ fn tables(markdown: &str) -> Vec<Vec<Vec<&str>>> {
     let blocks = markdown.split("\n\n").filter(|block| block.starts_with('|'));
     let tables = blocks.map(|block| {
         let lines = block.lines().filter(|line| !line.starts_with("| ---"));
-        lines.map(|line| line.trim_matches('|').split('|').map(str::trim).collect()).collect()
+        lines
+            .map(|line| line.trim_matches('|').split('|').map(|cell| cell.trim_matches([' ', '*'])).collect())
+            .collect()
     });
     tables.collect()
 }

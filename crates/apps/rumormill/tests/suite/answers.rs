@@ -20,19 +20,19 @@ fn a_sweep_of_settings_names_the_cheapest_row_that_passes() {
 
     // A longer interval is cheaper but slower, and `delta` is cheaper than `full`.
     let text = run(dir, &format!("{sweep} --threshold convergence-p99<3s"), 1);
-    assert!(text.contains("lowest bandwidth that passes: delta sync_interval=500ms"), "{text}");
-    assert!(text.contains("relative p50 p99"), "{text}");
+    assert!(text.contains("Cheapest passing setting: delta, interval 500 ms"), "{text}");
+    assert!(text.contains("sent per node p50 p99"), "{text}");
 
     let text = run(dir, &format!("{sweep} --threshold convergence-p99<1ms"), 1);
-    assert!(text.contains("no valid row passes"), "{text}");
+    assert!(text.contains("No setting passes"), "{text}");
 
     // A row that no threshold checks hasn't passed.
     let text = run(dir, &format!("{sweep} --threshold convergence-p99{{variant=full}}<3s"), 1);
-    assert!(text.contains("lowest bandwidth that passes: full sync_interval=500ms"), "{text}");
+    assert!(text.contains("Cheapest passing setting: full, interval 500 ms"), "{text}");
 
     // The cheapest row of a sweep over conditions is just the easiest one.
     let text = run(dir, "run --rate 1,10 --repetitions 1 --threshold convergence-p99<3s", 0);
-    assert!(!text.contains("lowest bandwidth"), "{text}");
+    assert!(!text.contains("Cheapest"), "{text}");
 }
 
 #[test]
@@ -56,7 +56,7 @@ fn a_row_that_missed_a_crash_is_never_the_answer() {
 
     let text = run(dir, &format!("{sweep} --threshold false-positives<=0"), 0);
     assert_eq!(summary(&dir.join("out"))["rows"][1]["metrics"]["undetected"], 1.0, "{text}");
-    assert!(text.contains("lowest bandwidth that passes: delta-tree protocol_period=1s"), "{text}");
+    assert!(text.contains("Cheapest passing setting: protocol period 1 s"), "{text}");
 }
 
 #[test]
@@ -78,12 +78,9 @@ fn a_run_with_crashes_opens_with_detection() {
     let dir = directory.path();
     let text = run(dir, r#"run --repetitions 1 --set fault=[{at="1s",kind="crash",nodes=1}]"#, 0);
 
-    assert!(
-        text.contains("samples detection") && text.find("detection") < text.find("bandwidth sent"),
-        "{text}"
-    );
+    assert!(text.contains("delta gossip detects a crash in a median of"), "{text}");
     let page = fs::read_to_string(dir.join("out/report.html")).expect("a report");
-    assert!(page.contains("Crash detection with delta-tree on 10 nodes"));
+    assert!(page.split("data-metric=").nth(1).is_some_and(|card| card.starts_with("\"detection-p50")));
 
     // Nine nodes are up for the measured phase and at most a minute of cool-down.
     let observed = summary(&dir.join("out"))["rows"][0]["samples"]["observed_node_seconds"].as_u64();
@@ -114,12 +111,12 @@ fn only_what_fails_a_diff_is_marked_as_failed() {
     run(dir, "run --sync full --repetitions 3 --set node.compression=none", 0);
 
     for (arguments, code, first_row) in [
-        ("old out", 1, "✗ bandwidth WORSE"),
-        ("old out --threshold bandwidth<=+900%", 0, "? bandwidth WORSE"),
-        ("old old --threshold detection-mean<1s", 1, "✗ detection-mean same"),
+        ("old out", 1, "✗ bandwidth-mean "),
+        ("old out --threshold bandwidth<=+900%", 0, "? bandwidth-mean "),
+        ("old old --threshold detection-mean<1s", 1, "✗ detection-mean "),
     ] {
         let text = normalized_stdout(&mut command(dir, &format!("diff {arguments}")), code);
-        let rows = text.trim_start_matches(|letter| !"✗?✓·".contains(letter));
+        let rows = text.trim_start_matches(|letter| !"✗?✓".contains(letter));
         assert!(rows.starts_with(first_row), "{text}");
     }
 }

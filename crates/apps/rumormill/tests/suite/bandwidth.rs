@@ -73,12 +73,10 @@ fn a_run_has_the_name_of_its_strategy_or_protocol_and_shows_three_histograms() {
         let (text, variant, _) = run(dir.path(), &format!("--preset crash --rate 10 --protocol {protocol}"));
         assert_eq!(variant["labels"]["variant"], name);
 
-        for (title, file) in
-            [("Bandwidth", "bandwidth"), ("Convergence", "convergence"), ("Detection", "detection")]
-        {
-            let (_, block) =
-                text.split_once(&format!("\n{title}")).unwrap_or_else(|| panic!("no {title}: {text}"));
-            assert!(block.lines().nth(1).is_some_and(|bin| bin.trim_start().starts_with('≤')), "{text}");
+        let block = text.split("\n\n").nth(1).expect("histograms");
+        assert_eq!(block.matches("─ ").count(), 3, "each has an axis: {text}");
+        for file in ["bandwidth", "convergence", "detection"] {
+            assert!(block.lines().next().is_some_and(|titles| titles.contains(file)), "{text}");
             assert!(dir.path().join(format!("out/histograms/{name}.{file}.hgrm")).exists());
         }
     }
@@ -131,4 +129,13 @@ fn handshakes_indicate_a_short_warm_up_if_nodes_keep_all_connections() {
         Increase phases.warm_up to measure the steady state.
     "#]]
     .assert_eq(&messages(variant, "short-warm-up"));
+}
+
+#[test]
+fn a_plain_run_fits_on_one_screen_with_its_command_and_the_next_prompt() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let output = crate::support::output(dir.path(), "run --on sim --repetitions 3");
+    let text = String::from_utf8_lossy(&output.stdout);
+    assert!(output.status.success() && text.lines().count() + 2 <= 24, "{text}");
+    assert!(text.lines().all(|line| line.chars().count() <= 80), "{text}");
 }

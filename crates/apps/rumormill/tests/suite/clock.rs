@@ -88,12 +88,12 @@ fn an_impossible_clock_is_rejected() {
 }
 
 #[test]
-fn each_table_report_and_chart_names_the_clock() {
+fn each_table_report_and_chart_says_what_is_modeled() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let dir = dir.path();
     let run = "run --clock stepped --nodes 5 --duration 2s --quiet";
     let table = normalized_stdout(&mut command(dir, &format!("{run} --out one --all-metrics")), 0);
-    assert!(table.contains("stepped clock"), "{table}");
+    assert!(table.contains("bytes measured, latency modeled"), "{table}");
     assert!(table.contains("shared stores"), "{table}");
 
     normalized_stdout(&mut command(dir, &format!("{run} --out many --set matrix.nodes=[4,5]")), 0);
@@ -103,7 +103,9 @@ fn each_table_report_and_chart_names_the_clock() {
         ["one/report.html", "one/summary.md", "one.svg", "many/report.html", "many/summary.md", "many.svg"]
     {
         assert!(
-            fs::read_to_string(dir.join(file)).expect("it was written").contains("stepped clock"),
+            fs::read_to_string(dir.join(file))
+                .expect("it was written")
+                .contains("bytes measured, latency modeled"),
             "{file}"
         );
     }

@@ -25,7 +25,7 @@ fn diverged_nodes_are_shown_and_summed_over_runs() {
     let dir = TempDir::new().expect("a directory");
     for runs in [1, 2] {
         let text = simulate(dir.path(), MISSED_WRITE, &format!("--protocol all-to-all --repetitions {runs}"));
-        assert!(text.contains(&format!("diverged nodes {runs} ")), "{text}");
+        assert!(text.contains(&format!(" {runs} diverged node")), "{text}");
     }
 }
 
@@ -49,7 +49,7 @@ fn only_checked_and_equal_state_passes_a_threshold() {
 #[test]
 fn a_rolling_restart_that_outruns_the_state_transfer_loses_every_key() {
     let dir = TempDir::new().expect("a directory");
-    for (over, expected) in [("60ms", "lost keys 14 "), ("12s", "all replicas equal")] {
+    for (over, expected) in [("60ms", "✗ 14 lost keys"), ("12s", "replicas equal")] {
         // Each node starts with two keys, and one adds two more.
         let scenario = format!(
             r#"cluster = {{ nodes = 6, keys_per_node = 2 }}
@@ -73,7 +73,7 @@ fn crashes_overwrites_and_graceful_leaves_hide_no_loss_in_a_rolling_restart() {
     fs::write(dir.path().join("hot.csv"), trace).expect("writable");
 
     for (sync, kind) in [("delta", "restart"), ("delta-tree", "restart"), ("delta-tree", "leave")] {
-        for (over, expected) in [("60ms", "lost keys 1 "), ("24s", "all replicas equal")] {
+        for (over, expected) in [("60ms", "✗ 1 lost key"), ("24s", "replicas equal")] {
             let scenario = format!(
                 r#"cluster = {{ nodes = 6, keys_per_node = 0 }}
                 network.latency = "100ms"

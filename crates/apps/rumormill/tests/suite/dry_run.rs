@@ -52,11 +52,12 @@ fn the_conditions_are_those_of_the_result() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let line = "run --preset crash --on sim -n 10 --rate 2 --set network.loss=1% --set node.neighbors=4";
     let result = raw_command(dir.path(), line).output().expect("the binary runs");
-    let result = String::from_utf8_lossy(&result.stdout);
+    let result = String::from_utf8_lossy(&result.stdout).replace("\n          ", " ");
 
     let (_, planned) = dry_run(line);
     for label in ["cluster", "network", "workload", "events", "settings"] {
-        assert_eq!(fact(&planned, label), fact(&result, label));
+        // Only the result knows what zstd saved.
+        assert_eq!(Some(fact(&planned, label)), fact(&result, label).split("; zstd").next());
     }
 }
 

@@ -209,10 +209,10 @@ fn a_tolerated_regression_is_not_called_no_regression() {
         run(dir, &format!("{options} --set node.compression={compression} --out {compression}"), 0);
     }
 
-    assert!(failed_diff(dir, "zstd none").contains("bandwidth regressed"));
+    assert!(failed_diff(dir, "zstd none").contains("bandwidth-mean regressed"));
     let text = normalized_stdout(&mut command(dir, "diff zstd none --threshold bandwidth<=+900%"), 0);
-    assert!(text.contains("WORSE") && text.contains("bandwidth got worse"), "{text}");
-    assert!(!text.contains("no regression"), "{text}");
+    assert!(text.contains("WORSE") && text.contains("bandwidth-mean got worse"), "{text}");
+    assert!(!text.contains("No regression"), "{text}");
 }
 
 #[test]

@@ -213,9 +213,9 @@ fn repeated_values_in_the_baseline_never_inflate_a_ratio_by_half() {
 fn the_conditions_state_the_rate_per_node_and_the_assumed_history() {
     let dir = dir();
     for (options, expected) in [
-        ("", ["10 writes/s (30/min per node)", "history of 1 day (cluster.age)"]),
-        ("--writers 2 --set cluster.age=2h", ["(5/s per writer)", "history of 2 h"]),
-        ("--rate 30/h/node --duration 60s", ["(30/h per node)", "bandwidth sent/node"]),
+        ("--sync digest", ["10 writes/s (30/min per node)", "1 day of writes (cluster.age)"]),
+        ("--writers 2 --set cluster.age=2h", ["(5/s per writer)", "after 2 h"]),
+        ("--rate 30/h/node --duration 60s", ["(30/h per node)", "of suspicion runs"]),
     ] {
         let line = format!("run --on sim --nodes 20 --quiet --overwrite --out out {options}");
         let text = normalized_stdout(&mut command(dir.path(), &line), 0);

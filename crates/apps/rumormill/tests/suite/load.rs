@@ -427,7 +427,7 @@ fn report_regenerates_the_same_files_and_user_files_are_preserved() {
     let page = dir.path().join("out/report.html");
     let first = fs::read_to_string(&page).expect("a page");
     assert!(first.contains("load-latency"));
-    assert!(first.contains("load-bandwidth"));
+    assert!(first.contains("load-throughput"));
     assert!(first.contains("central"));
     fs::remove_file(&page).expect("writable");
     assert!(output(dir.path(), "report out").status.success());

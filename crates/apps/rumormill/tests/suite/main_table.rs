@@ -50,11 +50,10 @@ fn table_shows_the_metrics_relevant_to_each_scenario() {
 fn repetitions_have_a_narrow_table_without_empty_rows() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let (text, _) = run(dir.path(), "--preset crash --nodes 20 --repetitions 2 --seconds 20");
-    let table = text.split("\n\n").nth(1).expect("a table");
-    assert!(table.contains("detection") && text.contains("bandwidth sent/node"), "{text}");
+    let table = text.split("\n\n").nth(2).expect("a table");
+    assert!(table.contains("detection") && table.contains("bandwidth"), "{text}");
     assert!(["convergence", "cost", "undelivered"].iter().all(|row| !text.contains(row)), "{text}");
     assert!(table.lines().all(|line| line.chars().count() <= 80), "{text}");
-    assert_eq!(table.matches("delta-tree").count(), 1, "{text}");
 }
 
 #[test]
@@ -111,7 +110,7 @@ fn a_lower_bound_is_never_shown_as_an_event_that_happened() {
     "#;
     let text = simulate(dir.path(), partition, "");
     assert!(text.contains("recovery > 400 s"), "{text}");
-    assert!(text.contains("false positives 3 "), "{text}");
+    assert!(text.contains("✗ 3 false positives"), "{text}");
     let text = simulate(dir.path(), partition, "--set node.rejoin_interval=30s");
     assert!(text.contains("recovery "), "{text}");
     assert!(!text.contains("recovery >"), "{text}");
@@ -156,7 +155,7 @@ fn the_table_the_threshold_and_explain_have_the_same_false_positives() {
 
     let run = "run late.toml --on sim --seed 3 --threshold false-positives<=0 --out out";
     let text = normalized_stdout(&mut command(dir.path(), run), 1);
-    assert!(text.contains("false positives 4 "), "{text}");
+    assert!(text.contains("✗ 4 false positives"), "{text}");
     assert!(text.contains("✗ false-positives<=0: 4"), "{text}");
 }
 

@@ -97,7 +97,7 @@ fn a_comparison_fits_in_24_lines() {
 fn a_sweep_over_one_parameter_matches_its_snapshot() {
     check_summary(
         "sweep-one",
-        "run --nodes 5,10,20 --duration 5s --repetitions 2 --threshold convergence<1s",
+        "run --nodes 5,10,20 --duration 5s --repetitions 2 --threshold convergence<5s",
         0,
     );
 }
@@ -136,7 +136,7 @@ fn a_failed_threshold_fails_in_every_output_and_again_from_the_saved_scenario() 
         let text =
             run(&dir, &format!("{verb} {TINY} --threshold {threshold} --junit junit.xml --out out"), 1);
         assert_eq!(status(&text), Some("FAIL"), "{text}");
-        assert!(read(&dir, "out/report.html").contains(r#"id="status" class="bad">FAIL<"#), "{verb}");
+        assert!(read(&dir, "out/report.html").contains(r#"class="bad" id="status">FAIL<"#), "{verb}");
         assert!(
             read(&dir, "out/summary.md").lines().next().is_some_and(|line| line.ends_with(": FAIL")),
             "{verb}"

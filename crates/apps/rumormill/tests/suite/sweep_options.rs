@@ -238,9 +238,13 @@ fn trade_off_plot_marks_the_default_and_other_protocols() {
         );
         report("--x bandwidth --y detection", 0);
         let svg = fs::read_to_string(dir.path().join("p.svg")).expect("the file was written");
-        assert_eq!(svg.matches(r#"data-best="true""#).count(), 3, "{svg}");
-        assert_eq!(svg.matches(r#"data-default="true""#).count(), 1, "{svg}");
-        assert_eq!(svg.contains("dasharray"), is_model, "{svg}");
+        assert_eq!(
+            svg.lines().filter(|line| line.contains("B/s</title>") && !line.contains("opacity")).count(),
+            3,
+            "{svg}"
+        );
+        assert_eq!(svg.matches(r#"<circle fill="none""#).count(), 1, "{svg}");
+        assert_eq!(svg.contains("model of"), is_model, "{svg}");
     }
 
     report("--x bandwidth", 2);

@@ -263,9 +263,9 @@ impl<'a> Frame<'a> {
         };
 
         let sides = [first_side, -first_side, 0.0].map(|side| x + side * (half_width + RING_RADIUS));
-        let mut places = [[-9.0, 9.0], [-15.0, 16.0], [22.0, 27.0]]
-            .into_iter()
-            .flat_map(|offsets| sides.into_iter().flat_map(move |x| offsets.map(|down| (x, y + down))));
+        let mut places = [[-9.0, 9.0], [-15.0, 16.0], [22.0, 27.0]].into_iter().flat_map(|offsets| {
+            sides.into_iter().flat_map(move |at| offsets.map(|down| (at, y + down * (at - x).signum())))
+        });
         if let Some((x, y)) = places.find(is_free).filter(|_| !text.is_empty()) {
             self.svg.text(class, Anchor::Middle, (x, y + 4.0), text);
             self.taken.push(((x, y), half_width + 6.0));

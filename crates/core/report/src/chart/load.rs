@@ -49,7 +49,14 @@ pub fn step_charts(summary: &Summary) -> Vec<Drawing<'static>> {
 
 fn step_chart(summary: &Summary, metric: Metric, chart: Chart) -> LineChart {
     let parameters = summary.parameters();
-    let steps = (0..summary.load.len()).flat_map(|test| summary.steps_by_rate(test));
+    let steps = (0..summary.load.len()).flat_map(|index| {
+        let test = &summary.load[index];
+        // A brief step can pass beyond the limit.
+        summary
+            .steps_by_rate(index)
+            .into_iter()
+            .filter(|(step, _)| !test.confirmed || !step.has_passed() || step.rate <= test.highest_passing)
+    });
     let mut lines = lines(steps.filter_map(|(step, row)| {
         let mark = Mark::new(&row.name(), step.rate, metric, row.metrics.get(metric)?);
         Some((summary.row_label(row, &parameters), vec![Mark { has_failed: !step.has_passed(), ..mark }]))

@@ -103,7 +103,7 @@ fn heading(chart: &Chart) -> String {
     if chart.subtitle.is_empty() {
         chart.title.clone()
     } else {
-        format!("{} {}", chart.title, chart.subtitle)
+        format!("{} · {}", chart.title, chart.subtitle)
     }
 }
 

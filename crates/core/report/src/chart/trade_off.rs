@@ -23,7 +23,7 @@ pub(crate) fn traded_metrics(summary: &Summary) -> Option<[Metric; 2]> {
 }
 
 /// Draws a line along the first setting for each combination of the others, and shades what fails a threshold.
-pub(crate) fn trade_off<'a>(summary: &Summary, Threshold, metrics: [Metric; 2]) -> Drawing<'a> {
+pub(crate) fn trade_off<'a>(summary: &Summary, metrics: [Metric; 2]) -> Drawing<'a> {
     let parameters = summary.parameters();
     let (along, others) = parameters.split_at(1);
     let mut plot = empty_plot(summary, metrics);
@@ -67,7 +67,7 @@ pub(crate) fn trade_off<'a>(summary: &Summary, Threshold, metrics: [Metric; 2]) 
 }
 
 /// Draws each variant's Pareto front over its settings, with one chart per combination of the other parameters.
-pub(super) fn pareto_fronts<'a>(summary: &Summary, Threshold, metrics: [Metric; 2]) -> Vec<Drawing<'a>> {
+pub(super) fn pareto_fronts<'a>(summary: &Summary, metrics: [Metric; 2]) -> Vec<Drawing<'a>> {
     let parameters = summary.parameters();
     let is_only = parameters.len() == 1 && !summary.has_variants();
     let is_tunable = parameters.iter().any(Parameter::is_node_setting);
@@ -118,7 +118,7 @@ pub(super) fn pareto_fronts<'a>(summary: &Summary, Threshold, metrics: [Metric; 
 }
 
 /// A chart whose axes fit all rows and thresholds.
-fn empty_plot(summary: &Summary, Threshold, metrics: [Metric; 2]) -> LineChart {
+fn empty_plot(summary: &Summary, metrics: [Metric; 2]) -> LineChart {
     let [x, y] = metrics.map(|metric| {
         let values = summary.rows.iter().filter_map(|row| row.metrics.valid(metric));
         let limits = Guide::thresholds(summary, metric).into_iter().map(|guide| guide.to.1.into());

@@ -13,7 +13,8 @@ pub(super) fn checks(summary: &Summary) -> Vec<Notice> {
     let rows = summary.checked_rows();
     let is_zero = |metric| !rows.is_empty() && rows.iter().all(|row| row.metrics.exact(metric) == Some(0.0));
     let seconds: f64 = rows.iter().map(|row| row.samples.observed_node_seconds as f64).sum();
-    let observed = format!(" in {} node-hours", units::significant(seconds / 3_600.0));
+    let hours = units::significant(seconds / 3_600.0);
+    let observed = if seconds > 0.0 { format!(" in {hours} node-hours") } else { String::new() };
 
     let mut failed = errors(&rows, &ERRORS.map(|(metric, _)| metric));
     if total(&rows, metric::FALSE_POSITIVES) > 0 {
@@ -70,6 +71,7 @@ pub(super) fn threshold(result: &ThresholdResult) -> Notice {
     let rows = result.checks.len();
     let failed: Vec<_> = result.checks.iter().filter(|check| !check.passed).collect();
     let mut outcome = match (&result.checks[..], &failed[..]) {
+        ([only], [_]) if result.threshold.ends_with("regress") => format!(", but is now {only}"),
         ([only], _) => format!(": {only}"),
         (_, []) => " passes in every row".to_owned(),
         _ => format!(" fails in {} of {rows} rows", failed.len()),

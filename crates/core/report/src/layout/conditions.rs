@@ -20,8 +20,9 @@ pub(super) fn describe(summary: &Summary) -> Vec<Fact> {
     let mut facts = describe_clusters(&clusters);
     let rows = summary.checked_rows();
     let saved = rows.iter().filter_map(|row| row.metrics.exact(metric::ZSTD_SAVED));
-    let limit = if rows.len() > 1 { "up to " } else { "" };
-    let saved = saved.reduce(f64::max).map(|fraction| format!("{limit}{:.0}%", 100.0 * fraction));
+    let whole_percent = |fraction: f64| format!("{:.0}%", 100.0 * fraction);
+    let limit = if distinct(saved.clone().map(whole_percent)).len() > 1 { "up to " } else { "" };
+    let saved = saved.reduce(f64::max).map(|fraction| format!("{limit}{}", whole_percent(fraction)));
     let strategies = distinct(summary.rows.iter().filter(|row| row.setup.is_some()).map(Row::strategy));
     for fact in &mut facts {
         match (fact.label.as_str(), &saved, &strategies[..]) {
@@ -138,7 +139,7 @@ fn nodes(clusters: &[&Conditions]) -> Option<String> {
     let mut text = format!("{} {kind} nodes", cluster_sizes(clusters)?);
     let agents = counted(clusters.iter().map(|cluster| cluster.agents), "agent", "agents");
     text.extend(agents.map(|agents| format!(" on {agents}")));
-    text.extend(state(clusters).map(|size| format!(", {size} state each")));
+    text.extend(state(clusters).map(|size| format!(" with {size} each")));
 
     let fidelities = distinct(clusters.iter().filter_map(|cluster| cluster.fidelity.as_deref()));
     if fidelities.contains(&"quic") {

@@ -14,8 +14,10 @@ use super::{
 
 /// Several tests are compared in one table, and list their steps only on request.
 pub(super) fn blocks(summary: &Summary, detail: Detail) -> Vec<Block> {
-    if summary.load.len() == 1 {
-        return steps(summary, 0);
+    if let [test] = &summary.load[..] {
+        // The title only gives a rate that can be taken at face value.
+        let doubtful = (!test.is_comparable && test.sustained > 0.0).then(|| Block::Table(table(summary)));
+        return doubtful.into_iter().chain(steps(summary, 0)).collect();
     }
 
     let causes = summary
@@ -145,7 +147,7 @@ pub(super) fn answer(summary: &Summary, nodes: &str) -> Option<String> {
 
 /// The margin and the bottleneck of a single test.
 pub(super) fn remark(test: &LoadResult) -> Option<String> {
-    let mut text = format!("Bottleneck: {}.", bottleneck(test)?);
+    let mut text = format!("Bottleneck of {}: {}.", test.variant, bottleneck(test)?);
     if test.confirmed && test.highest_passing > test.sustained {
         let highest = writes_per_second(test.highest_passing);
         text += &format!(" The sustained rate leaves a margin below {highest}, the highest that passed.");

@@ -59,7 +59,7 @@ pub(crate) fn table(summary: &Summary, rows: &[&Row], metrics: &[Metric]) -> Tab
     for &metric in metrics {
         let priority = match metric {
             _ if metric == main => Priority::Required,
- _ if with_threshold(summary).contains(&metric) => Priority::Threshold,
+            _ if with_threshold(summary).contains(&metric) => Priority::Threshold,
             CONVERGENCE_P99 | metric::DETECTION | metric::SUPERSEDED => Priority::Low,
             _ => Priority::High,
         };

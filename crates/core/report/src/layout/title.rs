@@ -173,8 +173,8 @@ pub(super) fn remark(summary: &Summary) -> String {
     let rows = summary.checked_rows();
     let superseded = rows.iter().map(|row| row.metrics.or_zero(metric::SUPERSEDED)).fold(0.0, f64::max);
     let superseded = (superseded > NOTICEABLE_FRACTION).then(|| {
-        let limit = if rows.len() > 1 { "up to " } else { "" };
-        format!("Newer writes supersede {limit}{} in flight.", units::percent(superseded))
+        let limit = if rows.len() > 1 { "Up to " } else { "" };
+        format!("{limit}{} of writes are superseded.", units::percent(superseded))
     });
     Vec::from_iter(context(summary).into_iter().chain(superseded)).join(" ")
 }

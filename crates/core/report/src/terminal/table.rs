@@ -28,9 +28,11 @@ pub(super) fn render(mut table: Table, line_width: usize, palette: Palette) -> S
             table.rows.len() > 1
                 && cells(&table, column).all(|cell| cell.text == table.rows[0].cells[column].text)
         };
-        if let Some(column) = optional.clone().filter(|column| priority(column) < Priority::Threshold).find(is_constant) {
+        if let Some(column) =
+            optional.clone().filter(|column| priority(column) < Priority::Threshold).find(is_constant)
+        {
             let value = table.rows[0].cells[column].text.clone();
-            constant.insert(0, format!("{} = {value}", remove_column(&mut table, column)));
+            constant.insert(0, format!("{} is {value}", remove_column(&mut table, column)));
         } else if table.rows.iter().flat_map(|row| &row.cells).any(|cell| !cell.spread.is_empty()) {
             for cell in table.rows.iter_mut().flat_map(|row| &mut row.cells) {
                 cell.spread.clear();

@@ -30,7 +30,7 @@ fn charts_use_the_key_with_the_most_numbers_and_logarithmic_axes_for_large_range
     };
 
     let page = html(&points(&[20, 50, 200]));
-    assert!(page.contains(">nodes</text>"), "{page}");
+    assert!(page.contains(">nodes (log)</text>"), "{page}");
     assert!(!page.contains("log scale"), "{page}");
     assert!([">fanout 2</text>", ">fanout 3</text>"].iter().all(|line| page.contains(line)), "{page}");
     assert_eq!(

@@ -322,7 +322,7 @@ fn the_html_report_is_escaped_and_self_contained_and_embeds_the_summary() {
     }
 
     assert!(page.contains("\nlatency = &quot;300ms&quot;"));
-    for kind in ["bars", "message-types", "convergence", "percentiles", "timeline"] {
+    for kind in ["bandwidth", "convergence", "percentiles", "timeline"] {
         assert!(page.contains(&format!("data-chart=\"{kind}\"")), "{kind}");
     }
 
@@ -421,14 +421,14 @@ fn markdown_tables_escape_names_and_mention_no_users() {
 #[test]
 fn sweep_points_are_in_base_units_and_escaped() {
     let report = report(
-        &["network.latency=20ms, node.mode==x<b>", "network.latency=1s, node.mode=y"]
-            .map(|point| run("=cmd,<b>", 1.0).at(point)),
+        &["network.latency=20ms, node.mode==x<u>", "network.latency=1s, node.mode=y"]
+            .map(|point| run("=cmd,<u>", 1.0).at(point)),
     );
-    assert!(!file(&report, "report.html").contains("<b>"));
+    assert!(!file(&report, "report.html").contains("<u>"));
     for table in ["summary.csv", "runs.csv"].map(|name| file(&report, name)) {
         assert_eq!(column(&table, "network.latency"), ["0.02", "1"]);
-        assert_eq!(column(&table, "node.mode"), ["'=x<b>", "y"]);
-        assert_eq!(column(&table, "variant"), ["'=cmd,<b>"; 2]);
+        assert_eq!(column(&table, "node.mode"), ["'=x<u>", "y"]);
+        assert_eq!(column(&table, "variant"), ["'=cmd,<u>"; 2]);
     }
 }
 

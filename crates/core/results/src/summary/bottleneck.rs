@@ -126,7 +126,7 @@ impl fmt::Display for LimitCause {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Resource { resource, busiest: Some(Busiest { node, fraction, .. }), .. } => {
-                write!(out, "{resource} ({:.0}% used on n{node})", fraction * 100.0)
+                write!(out, "{resource} of n{node} ({:.0}% busy on average at the limit)", fraction * 100.0)
             }
             Self::Resource { resource, .. } => write!(out, "{resource}"),
             Self::Protocol => out.write_str("protocol (faster links and CPUs don't help)"),
