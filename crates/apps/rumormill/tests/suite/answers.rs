@@ -31,7 +31,7 @@ fn a_sweep_of_settings_names_the_cheapest_row_that_passes() {
     assert!(text.contains("Cheapest passing setting: full, interval 500 ms"), "{text}");
 
     // The cheapest row of a sweep over conditions is just the easiest one.
-    let text = run(dir, "run --rate 1,10 --repetitions 1 --threshold convergence-p99<3s", 0);
+    let text = run(dir, "run --rate 1,10 --repetitions 1 --threshold convergence-p99<9s", 0);
     assert!(!text.contains("Cheapest"), "{text}");
 }
 

@@ -104,7 +104,9 @@ fn missing_samples_fail_a_latency_threshold_unless_they_have_their_own() {
     {
         let options = format!("--repetitions 1 {faults} --threshold {latency}<=10s");
         let text = run_library(dir, bug, &options, 1);
-        assert!(text.contains(&format!("{missing} (library)")), "{text}");
+        let outcome =
+            text.split(&format!("✗ {latency}<=10s")).nth(1).and_then(|rest| rest.split(" At ").next());
+        assert!(outcome.is_some_and(|outcome| outcome.contains(missing)), "{text}");
         failed_diff(dir, &format!("{bug} {bug} --threshold {latency}<=10s"));
         normalized_stdout(&mut command(dir, &format!("diff {bug} {bug} --threshold {latency}<=+10%")), 0);
 
