@@ -1,26 +1,34 @@
 //! Validates the recording passed to `--trace`, and prepares it for replay.
 //!
-//! The file is read once. `rows` splits it into cells, `event` parses them, and `cluster` checks each event
-//! against the earlier ones and builds the outline. The writes go to a temporary file, the `spool`.
+//! The file is read once: `rows` splits it into cells, `event` parses them, and the events go to a temporary
+//! file, the `spool`. `window` then selects the part to replay, and `history` folds what came before it into an
+//! initial state. `cluster` checks each selected event against the earlier ones and builds the outline.
 
 mod cluster;
 mod event;
+mod history;
 mod rows;
 mod spool;
 #[cfg(test)]
 mod tests;
+mod window;
 
 use std::{
     fs::File,
     io::{self, BufReader, Read},
     path::Path,
+    time::Duration,
 };
 
 use ring::digest::{Context, SHA256};
 use rumormill_protocol::units;
-use rumormill_scenario::Trace;
+use rumormill_scenario::{Trace, TraceWindow};
 
-use self::{cluster::TracedCluster, event::Event, rows::Rows, spool::Spool};
+use self::{
+    event::{Clock, Event, Operation},
+    rows::Rows,
+    spool::{Source, Spool},
+};
 use crate::file::{Hashing, decompress, hex};
 
 /// Why a trace can't be replayed.
@@ -32,6 +40,12 @@ pub enum TraceError {
     /// The file has no events.
     #[error("no events found\nhint: expected JSON Lines, or CSV with a header")]
     Empty,
+    /// The window begins after the last event, which has this time.
+    #[error("the last event is {} into the trace\nhint: choose an earlier `--from`", units::seconds(.0.as_secs_f64()))]
+    EndsEarly(Duration),
+    /// The trace has writes, but the window has neither writes nor state.
+    #[error("the chosen part has no writes and no state\nhint: change `--from` or raise `--duration`")]
+    EmptyWindow,
     /// A row is invalid. Lines count from 1.
     #[error("line {0}: {1}")]
     AtLine(u64, BadRow),
@@ -54,35 +68,52 @@ impl BadRow {
 fn check_limit(count: usize, max: usize, what: &str) -> Result<(), BadRow> {
     if count > max {
         let problem = format!("more than {} {what}", units::count(max as u64));
-        return Err(BadRow::new(problem, "reduce the trace to fit this limit"));
+        return Err(BadRow::new(
+            problem,
+            "choose a smaller part with `--from` and `--duration`, or filter the trace",
+        ));
     }
     Ok(())
 }
 
-/// Reads JSON Lines or CSV. Memory grows with the number of nodes and keys, but not with that of writes.
-///
-/// # Errors
-/// If the file is unreadable, contradicts itself or exceeds a limit.
-pub fn read_trace(path: &Path) -> Result<Trace, TraceError> {
-    read(File::open(path)?)
+/// All events of a file, which are well-formed and in order.
+struct Recording {
+    events: Source<Event>,
+    /// Whether any write has a time.
+    has_writes: bool,
+    clock: Clock,
 }
 
-fn read(file: impl Read) -> Result<Trace, TraceError> {
+/// Reads JSON Lines or CSV, and keeps what the `window` needs. Memory grows with the number of nodes and keys, but
+/// not with that of writes.
+///
+/// # Errors
+/// If the file is unreadable, or the part in the window is missing, contradicts itself or exceeds a limit.
+pub fn read_trace(path: &Path, window: TraceWindow) -> Result<Trace, TraceError> {
+    read(File::open(path)?, window)
+}
+
+fn read(file: impl Read, window: TraceWindow) -> Result<Trace, TraceError> {
     let mut hash = Context::new(&SHA256);
-    let mut rows = Rows::new(BufReader::new(decompress(Hashing { file, hash: &mut hash })?));
-    let mut cluster = TracedCluster::default();
+    let recording = parse(Hashing { file, hash: &mut hash })?;
+    let (outline, writes) = window::select(&recording, window)?;
+    Ok(Trace::new(hex(hash), outline, writes))
+}
+
+fn parse(file: impl Read) -> Result<Recording, TraceError> {
+    let mut rows = Rows::new(BufReader::new(decompress(file)?));
+    let mut clock = Clock::default();
     let mut spool = Spool::new()?;
+    let mut has_writes = false;
 
     while let Some(row) = rows.read().transpose() {
-        let applied = row.and_then(Event::parse).and_then(|event| cluster.apply(event));
-        if let Some(write) = applied.map_err(|error| TraceError::AtLine(rows.line, error))? {
-            spool.push(&write)?;
-        }
+        let event = row.and_then(|row| Event::parse(row, rows.line, &mut clock));
+        let event = event.map_err(|error| TraceError::AtLine(rows.line, error))?;
+        has_writes |= event.at.is_some() && matches!(event.operation, Operation::Write(..));
+        spool.push(&event)?;
     }
-    drop(rows);
 
-    if cluster.outline.nodes.is_empty() {
-        return Err(TraceError::Empty);
-    }
-    Ok(Trace::new(hex(hash), cluster.outline, spool.finish()?))
+    let events = spool.finish()?;
+    events().next().ok_or(TraceError::Empty)?;
+    Ok(Recording { events, has_writes, clock })
 }

@@ -99,6 +99,8 @@ pub struct WarmBoot {
     /// Whether nodes should act as if the cluster had been up for a long time. False for the seed nodes of a
     /// new cluster.
     pub is_long_running: bool,
+    /// Whether nodes should now set up whatever their first write would, because the warm-up won't get that far.
+    pub prepares_for_writes: bool,
     /// Each writer's offset into `entries`, indexed by node ID and followed by `entries.len()`.
     starts: Vec<usize>,
     log_hashes: OnceLock<Vec<u64>>,
@@ -120,7 +122,14 @@ impl WarmBoot {
             starts[writer + 1] += starts[writer];
         }
 
-        Self { members, entries, is_long_running: false, starts, log_hashes: OnceLock::new() }
+        Self {
+            members,
+            entries,
+            is_long_running: false,
+            prepares_for_writes: false,
+            starts,
+            log_hashes: OnceLock::new(),
+        }
     }
 
     /// Returns the hash of a writer's log, or 0 for IDs past the last writer.

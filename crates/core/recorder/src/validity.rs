@@ -68,6 +68,8 @@ pub(crate) struct Evidence {
     pub(crate) preload_problem: Option<Problem>,
     /// Whether a library can give different results for the same seed.
     pub(crate) is_nondeterministic: bool,
+    /// Set if the deliveries in flight differ between the ends of the measured phase.
+    pub(crate) edge_effect: Option<Problem>,
     /// Set if the state of the nodes grew or shrank.
     pub(crate) state_drift: Option<Drift>,
     /// Set if the bandwidth grew or shrank, and the scenario does not explain it.
@@ -364,6 +366,10 @@ fn check_traffic(verdict: &mut Verdict, run: &Run, evidence: &Evidence) {
         evidence.completed_sync_fraction.filter(|fraction| *fraction < COMPLETED_SYNC_FRACTION_MIN)
     {
         verdict.add(Problem::SyncBehind { fraction });
+    }
+
+    if let Some(problem) = &evidence.edge_effect {
+        verdict.add(problem.clone());
     }
 
     // A stall would look like drift because stalled nodes send nothing.

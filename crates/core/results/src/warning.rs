@@ -62,6 +62,11 @@ pub(crate) fn is_clock_uncertainty(code: &str) -> bool {
     code == Problem::ClockUncertainty { uncertainty_us: 0 }.code()
 }
 
+/// Whether `code` reports that the measured phase carried more or fewer deliveries than its writes needed.
+pub(crate) fn is_edge_effect(code: &str) -> bool {
+    ["late-deliveries", "warm-up-deliveries"].contains(&code)
+}
+
 /// Whether `code` reports skipped sync rounds, which make a strategy look cheaper than it is.
 pub fn is_sync_behind(code: &str) -> bool {
     code == Problem::SyncBehind { fraction: 0.0 }.code()

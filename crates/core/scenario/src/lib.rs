@@ -76,7 +76,9 @@ pub use settings::{
 };
 pub use stages::WriteStage;
 pub use topology::topologies;
-pub use trace::{MembershipChange, Trace, TraceNode, TraceOutline, TraceValue, TraceWrite, WriteSource};
+pub use trace::{
+    MembershipChange, Trace, TraceNode, TraceOutline, TraceValue, TraceWindow, TraceWrite, WriteSource,
+};
 pub use unused_keys::{is_used, unused_keys};
 pub use workload::{
     sizes::StoredData,

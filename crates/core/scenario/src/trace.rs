@@ -19,6 +19,18 @@ use crate::{Scenario, StoredData, workload::values::is_sha256};
 pub(crate) use resolve::SUPPLIED_KEYS;
 
 pub(crate) const KEY: &str = "workload.trace";
+pub(crate) const FROM_KEY: &str = "workload.trace_from";
+
+/// The part of a recording that a scenario needs.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct TraceWindow {
+    /// Where the measured phase begins. If this is zero, it begins after the warm-up.
+    pub from: Duration,
+    /// How long writes are replayed before that.
+    pub warm_up: Duration,
+    /// `None` measures the rest of the recording.
+    pub measure: Option<Duration>,
+}
 
 /// Starts a new pass over the writes of a trace.
 pub type WriteSource = Arc<dyn Fn() -> Box<dyn Iterator<Item = TraceWrite>> + Send + Sync>;
@@ -37,9 +49,13 @@ pub struct Trace {
     writes: Option<WriteSource>,
 }
 
-/// The nodes and statistics of a trace. Times count from its start.
+/// The nodes and statistics of the part of a trace that is replayed. Times count from the start of that part.
 #[derive(Default, Serialize, Deserialize)]
 pub struct TraceOutline {
+    /// How much of the recording was folded into the initial state.
+    pub starts_at: Duration,
+    /// Where this part ends, if the recording goes on.
+    pub cut_at: Option<Duration>,
     /// In order of appearance. A name that joins again after a leave is a new node.
     pub nodes: Vec<TraceNode>,
     /// The sorted indices of the nodes that are up from the start.
@@ -52,6 +68,8 @@ pub struct TraceOutline {
     pub written_bytes: u64,
     /// Their number in the busiest second.
     pub peak_writes_per_second: usize,
+    /// The number of deletes that aren't replayed because their key doesn't exist.
+    pub skipped_deletes: u64,
     /// The state at its largest.
     pub stored: StoredData,
     /// The size of the largest value.
@@ -69,7 +87,7 @@ pub struct TraceOutline {
 /// One node of a trace.
 #[derive(Default, Serialize, Deserialize)]
 pub struct TraceNode {
-    /// Its rows without a time.
+    /// The keys that it starts with.
     pub initial_state: Vec<(Key, TraceValue)>,
     /// Its joins, alternating with crashes or a final leave.
     pub membership: Vec<(Duration, MembershipChange)>,
@@ -148,9 +166,15 @@ impl Trace {
         self.outline.stored.keys > 0
     }
 
-    /// The whole seconds that cover all events.
+    /// Whether it has writes, but no initial state.
+    pub fn starts_empty(&self) -> bool {
+        self.is_workload() && self.outline.nodes.iter().all(|node| node.initial_state.is_empty())
+    }
+
+    /// The time until the cut, or else the whole seconds that cover all events.
     pub fn duration(&self) -> Duration {
-        Duration::from_secs(self.outline.last_event_at.map_or(0, |at| at.as_secs() + 1))
+        let seconds = self.outline.last_event_at.map_or(0, |at| at.as_secs() + 1);
+        self.outline.cut_at.unwrap_or(Duration::from_secs(seconds))
     }
 
     /// The ID of the outline's node at `index`, in a cluster that starts with `nodes` nodes. The trace's initial

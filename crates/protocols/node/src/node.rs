@@ -224,6 +224,7 @@ impl Protocol for Node {
                 );
                 self.cx.members.load(Arc::clone(&boot));
                 self.replication.replica.load(&mut self.cx, boot);
+                self.cx.prepares_for_writes = warm.prepares_for_writes;
 
                 self.begin(Stage::Running);
                 self.cx.neighbors.defer_probing(now);

@@ -27,8 +27,8 @@ fn with_heading(option: Arg) -> Arg {
     let heading = match option.get_id().as_str() {
         "protocol" | "program" | "library" | "sync" | "file" | "preset" | "nodes" | "duration" | "rate"
         | "max_rate" | "workload" | "values" | "fanout" | "spread" | "calls" | "stop" | "k"
-        | "value_size" | "state_size" | "writers" | "topology" | "trace" | "change" | "seed" | "set"
-        | "interval" | "latency" | "loss" => "Scenario",
+        | "value_size" | "state_size" | "writers" | "topology" | "trace" | "from" | "change" | "seed"
+        | "set" | "interval" | "latency" | "loss" => "Scenario",
         "on" | "hosts" | "clock" | "processes" | "force" | "dry_run" | "jobs" | "repetitions"
         | "thresholds" => "Execution",
         "faults" | "budget" | "invariants" | "threshold" | "min_effect" | "only" => "Checks",

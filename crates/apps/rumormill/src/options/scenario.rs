@@ -11,7 +11,7 @@ use rumormill_harness::{Error, Registry};
 use rumormill_input::{read_trace, read_values};
 use rumormill_node::SyncStrategy;
 use rumormill_protocol::parse_bytes_per_second;
-use rumormill_scenario::{DeclaredProtocol, RUMORMILL, ScenarioBuilder, presets};
+use rumormill_scenario::{DeclaredProtocol, RUMORMILL, ScenarioBuilder, TraceWindow, presets};
 use rumormill_sweep::files::{read_scenario, read_text, read_text_inside, result::SCENARIO};
 
 use super::{lists, values::time};
@@ -104,6 +104,12 @@ pub(crate) struct ScenarioOptions {
     /// with gzip or zstd. See docs/guide/traces.md. Sets `workload.trace`.
     #[arg(long, hide_short_help = true, value_name = "FILE")]
     pub(crate) trace: Option<PathBuf>,
+    /// Start measuring this far into the trace, such as 8m
+    ///
+    /// The writes just before that are the warm-up, and everything earlier becomes the initial state and membership
+    /// without being simulated. Sets `workload.trace_from`.
+    #[arg(long, hide_short_help = true, value_name = "TIME", value_parser = time)]
+    pub(crate) from: Option<Duration>,
 
     /// Fraction of a value that each write changes, such as 5% [default: 100%]
     ///
@@ -178,7 +184,8 @@ impl ScenarioOptions {
 
         if let Some(path) = &self.trace {
             let option = format!("--trace {}", path.display());
-            let trace = read_trace(path).map_err(|error| Error::input(format!("{option}: {error}")))?;
+            let trace = read_trace(path, self.trace_window(builder))
+                .map_err(|error| Error::input(format!("{option}: {error}")))?;
             builder.set_trace(trace).map_err(|error| Error::scenario(option, error))?;
         }
 
@@ -221,6 +228,20 @@ impl ScenarioOptions {
             output::print_warning(&warning);
         }
         Ok(())
+    }
+
+    /// Looks ahead at the options that decide which part of a trace is needed.
+    fn trace_window(&self, builder: &ScenarioBuilder) -> TraceWindow {
+        let mut preview = builder.clone();
+        let named = self
+            .named_options()
+            .into_iter()
+            .filter_map(|named| Some(format!("{}={}", named.key, named.value?)));
+        for setting in named.chain(self.set.iter().cloned()) {
+            // Any error is reported when the setting is applied for real.
+            let _ = set_value_or_list(&mut preview, "", &setting);
+        }
+        preview.trace_window()
     }
 
     /// Applies `--sync`, unless it conflicts with `--set`.
@@ -273,14 +294,16 @@ impl ScenarioOptions {
         builder.set_values(file).map_err(|error| Error::scenario(option, error))
     }
 
-    fn named_options(&self) -> [NamedOption; 15] {
-        let duration = self.duration.map(|duration| format_duration(duration).to_string());
+    fn named_options(&self) -> [NamedOption; 16] {
+        let [duration, from] =
+            [self.duration, self.from].map(|time| Some(format_duration(time?).to_string()));
         [
             NamedOption { option: "--values", key: "workload.values", value: self.generated_values() },
             NamedOption { option: "--nodes", key: "cluster.nodes", value: self.nodes.clone() },
             NamedOption { option: "--topology", key: "topology", value: self.topology.clone() },
             NamedOption { option: "--seed", key: "seed", value: self.seed.clone() },
             NamedOption { option: "--duration", key: "phases.measure", value: duration },
+            NamedOption { option: "--from", key: "workload.trace_from", value: from },
             NamedOption { option: "--rate", key: "workload.writes_per_second", value: self.rate.clone() },
             NamedOption {
                 option: "--value-size",

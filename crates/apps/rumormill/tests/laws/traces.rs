@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use crate::{
     generator::{ANY, NETWORK, NODE, scenarios},
-    program::{Outcome, metric, run, run_command},
+    program::{Outcome, metric, run, run_command, warnings},
     runner::check,
     scenario::{Scenario, seconds},
 };
@@ -82,6 +82,8 @@ fn the_same_load_gives_the_same_result_however_it_is_described() {
 fn export(scenario: &Scenario) -> Vec<Value> {
     let time = |entry: &toml::Value| seconds(&scenario.0["phases.warm_up"]) + seconds(&entry["at"]);
     let mut rows = initial_state(1);
+    // Time counts from the first event.
+    rows.push(json!({"time": 0, "node": 0, "event": "join"}));
     for fault in scenario.faults() {
         let node = &fault["nodes"][0];
         rows.push(json!({"time": time(fault), "node": node, "event": "crash"}));
@@ -122,6 +124,54 @@ fn a_trace_of_uniform_writes_costs_as_much_as_their_rate() {
         prop_assert!((replayed / expected - 1.0).abs() < 0.1, "{replayed} B/s instead of {expected} B/s");
         Ok(())
     });
+}
+
+#[test]
+fn a_result_without_a_warning_pays_for_its_writes() {
+    let fixed = "cluster.nodes = 12; cluster.value_bytes = 2000; workload.values = 'random'
+        phases.measure = '10s'; workload.writes_per_second = 2";
+    let menu = [
+        ("node.sync", 0.5, ANY),
+        ("network.latency", 0.5, "'20ms', '200ms'"),
+        ("phases.warm_up", 0.3, "'0s', '1s'"),
+        ("workload.burst_interval", 0.3, "'2s', '5s'"),
+    ];
+    let scenarios = (scenarios(fixed, &[&menu]), 2..10, 2..60).prop_map(|(scenario, at, rate)| {
+        let stages = [(1_000 * at, 2), (900, rate), (9_100 - 1_000 * at, 2)]
+            .map(|(ms, rate)| format!("{{ duration = '{ms}ms', writes_per_second = {rate} }}"));
+        scenario.with(&format!("stage = [{}]", stages.join(",")))
+    });
+
+    check("edges", 4, scenarios, |scenario| {
+        let traced = replay(scenario, &json_lines(&export_stages(scenario)))?;
+        for outcome in [run(scenario)?, run(&scenario.with("stage = []"))?, traced] {
+            let row = outcome.row();
+            let [sent, offered, superseded] = ["bandwidth-cluster", "offered", "superseded"]
+                .map(|name| metric(&row, name).expect("a metric"));
+            let needed = offered * (1.0 - superseded) * 2_000.0 * (NODES - 1) as f64;
+            prop_assert!(
+                sent >= 0.85 * needed || warnings(&row).contains("late-deliveries"),
+                "{sent} B/s can't carry {needed} B/s"
+            );
+        }
+        Ok(())
+    });
+}
+
+/// Converts stages into evenly spaced inserts.
+fn export_stages(scenario: &Scenario) -> Vec<Value> {
+    let mut rows = initial_state(1);
+    let mut start = 0.0;
+    for stage in scenario.0["stage"].as_array().expect("a list") {
+        let rate = stage["writes_per_second"].as_integer().expect("a rate") as f64;
+        let length = seconds(&stage["duration"]);
+        for write in 0..(rate * length).ceil() as u32 {
+            let time = start + f64::from(write) / rate;
+            rows.push(json!({"time": time, "node": rows.len() % NODES, "key": rows.len(), "bytes": 2_000}));
+        }
+        start += length;
+    }
+    rows
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! `--trace` and `--change`.
+//! `--trace`, `--from` and `--change`.
 
 use std::fs;
 
@@ -6,7 +6,7 @@ use tempfile::TempDir;
 
 use crate::support::{
     REPOSITORY, assert_snapshot, codes, command, error_message, measure, normalized_stdout, number, output,
-    result,
+    result, summary,
 };
 
 /// A directory with a CSV file named `trace`. Semicolons separate the rows.
@@ -30,6 +30,8 @@ fn inserts_grow_the_state_and_supersede_nothing() {
         ("", 400.0, 5_000.0),
         ("--duration 10s", 200.0, 2_500.0),
         ("--set phases.warm_up=10s", 200.0, 7_500.0),
+        ("--from 10s --set phases.warm_up=3s", 200.0, 7_500.0),
+        ("--from 10s --duration 5s", 100.0, 6_250.0),
         ("--nodes 8", 400.0, 2_500.0),
     ] {
         let metrics = &run(options)["metrics"];
@@ -83,7 +85,7 @@ fn settings_that_contradict_a_trace_are_rejected() {
     for (rows, arguments) in [
         (writes, "run --nodes 2"),
         (writes, "run --rate 5"),
-        (writes, "run --set phases.warm_up=4s"),
+        (writes, "run --set phases.warm_up=3s"),
         (writes, "run --set phases.warm_up=5s"),
         (writes, "run --protocol foca"),
         (writes, "run --set fault=[{at='1s',kind='crash',nodes=[0]}]"),
@@ -91,9 +93,11 @@ fn settings_that_contradict_a_trace_are_rejected() {
         (writes, "load"),
         (writes, "hunt"),
         ("1,a,,k,,70000", "run --nodes 2"),
-        ("2days,a,,k,v", "run --nodes 2"),
+        ("0,a,,k,v;2days,a,,k,v", "run --nodes 2"),
         ("1,a,crash;2,b,leave", "run"),
-        ("9,a,crash", "run --nodes 5 --duration 5s"),
+        (writes, "run --from 1m"),
+        (writes, "run --from 1s --set phases.warm_up=2s"),
+        ("1,a,crash;9,b,,k,v", "run --duration 5s"),
     ] {
         let message = error_message(&output(with_trace(rows).path(), &format!("{arguments} --trace trace")));
         errors += &format!("{rows}\n$ rumormill {arguments}\n{message}\n");
@@ -120,4 +124,44 @@ fn a_crash_after_a_rolling_restart_is_still_judged() {
     assert!((5.0..20.0).contains(&number(&runs[0]["metrics"]["detection-p50"])));
     assert!(!codes(&runs[0]).contains(&"not-converged"));
     assert_eq!([0, 1].map(|run| number(&runs[run]["metrics"]["undetected"])), [0.0, 1.0]);
+}
+
+#[test]
+fn a_crash_is_detected_by_nodes_that_restart_later() {
+    let restarts = (1..6).map(|node| format!("{0},{node},crash;{0}.5,{node},join;", 20 + 3 * node));
+    let dir = with_trace(&format!("1,0,crash;{}2days,1,crash", String::from_iter(restarts)));
+    let [before, after] = ["20s", "50s"].map(|duration| {
+        measure(dir.path(), &format!("run --on sim --trace trace --rate 0 --duration {duration}")).remove(0)
+    });
+
+    assert_eq!(before["conditions"]["nodes"], 6, "five nodes are only named after the cut");
+    assert_eq!(number(&after["metrics"]["detection-p50"]), number(&before["metrics"]["detection-p50"]));
+}
+
+#[test]
+fn a_late_burst_gives_a_lower_bound_until_the_suggested_duration_covers_it() {
+    let burst = (0..50).map(|write| format!("9.9,{},,{write},,500;", write % 10));
+    let dir = with_trace(&format!("0,0,,first,v;{}", String::from_iter(burst)));
+    let run = |options: &str, code| {
+        let line =
+            "compare --on sim --sync full,delta --trace trace --threshold bandwidth<1MB/s --overwrite -o out";
+        let text = normalized_stdout(&mut command(dir.path(), &format!("{line} {options}")), code);
+        (text, summary(&dir.path().join("out"))["rows"][0]["relative"].as_f64())
+    };
+
+    let (text, ratio) = run("", 1);
+    assert!(ratio.is_none() && text.contains("The cluster started empty"), "{text}");
+    let suggestion = text.split("try --duration ").nth(1).and_then(|rest| rest.split(' ').next());
+    let (text, ratio) = run(&format!("--duration {}", suggestion.expect("a hint")), 0);
+    assert!(ratio.is_some(), "{text}");
+}
+
+#[test]
+fn the_first_write_of_a_warm_cluster_finds_a_tree() {
+    let dir = with_trace("0,a,,k,,50000");
+    for backend in ["sim", "local"] {
+        let line = format!("run --on {backend} -n 30 -d 5s --sync delta-tree --values random --trace trace");
+        let sent = 5.0 * number(&measure(dir.path(), &line)[0]["metrics"]["bandwidth-cluster"]);
+        assert!((1.0..1.3).contains(&(sent / (29.0 * 50_000.0))), "{backend}: {sent} B");
+    }
 }

@@ -10,7 +10,7 @@ use rumormill_scenario::{
 
 use super::{
     BadRow, check_limit,
-    event::{Event, EventTime, Operation},
+    event::{Event, Operation},
 };
 
 /// A run holds each write in memory until it has spread.
@@ -24,7 +24,6 @@ const TIE_BREAK: Duration = Duration::from_millis(20);
 pub(super) struct TracedCluster {
     pub(super) outline: TraceOutline,
     nodes: HashMap<String, NodeState>,
-    first_time: Option<EventTime>,
     /// The latest time in the file, without tie breaks.
     latest: Duration,
     last_write_at: Duration,
@@ -55,44 +54,42 @@ struct KeyState {
 impl TracedCluster {
     /// Adds an event to the outline. Returns it if it is a write that has to be replayed.
     pub(super) fn apply(&mut self, event: Event) -> Result<Option<TraceWrite>, BadRow> {
-        let Event { time, node: name, operation } = event;
-        let is_initial = self.first_time.is_none() && matches!(operation, Operation::Write(_, Some(_)));
-        match time {
-            Some(time) => self.advance(time)?,
-            None if is_initial => {}
-            None => return Err(BadRow::new("the row has no time", "only writes at the start may omit it")),
+        if let Some(at) = event.at {
+            self.advance(at);
         }
 
-        let mut node =
-            self.take_node(&name, matches!(operation, Operation::Membership(MembershipChange::Join)))?;
-        let write = match operation {
+        let mut node = self.take_node(&event.node, event.is_join())?;
+        let write = match event.operation {
             Operation::Write(key, value) => self.write(&mut node, key, value)?,
             Operation::Membership(change) => {
                 self.change_membership(&mut node, change)?;
                 None
             }
         };
-        self.nodes.insert(name, node);
+        self.nodes.insert(event.node, node);
         Ok(write)
     }
 
-    fn advance(&mut self, time: EventTime) -> Result<(), BadRow> {
-        let offset = match (*self.first_time.get_or_insert(time), time) {
-            (EventTime::Offset(_), EventTime::Offset(offset)) => Some(offset),
-            (EventTime::Timestamp(first), EventTime::Timestamp(now)) => now.checked_sub(first),
-            _ => return Err(BadRow::new("offsets and timestamps are mixed", "use one of them throughout")),
-        };
-        let Some(offset) = offset.filter(|offset| *offset >= self.latest) else {
-            return Err(BadRow::new("time runs backwards", "sort the rows by time"));
-        };
-        check_limit(offset.as_secs() as usize, u32::MAX as usize, "seconds")?;
+    /// Makes a node one of the initial members, unless it is known.
+    pub(super) fn add_member(&mut self, name: &str) -> Result<(), BadRow> {
+        if !self.nodes.contains_key(name) {
+            let node = self.take_node(name, false)?;
+            self.nodes.insert(name.to_owned(), node);
+        }
+        Ok(())
+    }
 
-        if offset.as_secs() > self.latest.as_secs() {
+    /// `None` if the node is unknown.
+    pub(super) fn is_up(&self, name: &str) -> Option<bool> {
+        Some(self.nodes.get(name)?.stopped_by.is_none())
+    }
+
+    fn advance(&mut self, at: Duration) {
+        if at.as_secs() > self.latest.as_secs() {
             self.writes_this_second = 0;
         }
-        self.latest = offset;
-        self.outline.last_event_at = self.outline.last_event_at.max(Some(offset));
-        Ok(())
+        self.latest = at;
+        self.outline.last_event_at = self.outline.last_event_at.max(Some(at));
     }
 
     /// Takes out or creates the node with this name, which must be down if it `joins`, and otherwise up.
@@ -144,10 +141,15 @@ impl TracedCluster {
         // Every key belongs to its node, so replace this prefix with a character that no other key has.
         let key =
             Key::from(key.strip_prefix(SHARED_KEY_PREFIX).map(|rest| format!("\x7f{rest}")).unwrap_or(key));
+        // The key may be older than the recording.
+        if value.is_none() && node.keys.get(&key).is_none_or(|state| state.value_bytes == 0) {
+            self.outline.skipped_deletes += 1;
+            return Ok(None);
+        }
         let key_number = self.store(node, &key, value.as_ref())?;
 
         let outline = &mut self.outline;
-        if self.first_time.is_none() {
+        if outline.last_event_at.is_none() {
             outline.nodes[node.index].initial_state.extend(value.map(|value| (key, value)));
             return Ok(None);
         }
@@ -181,14 +183,8 @@ impl TracedCluster {
             KeyState { number, value_bytes: 0 }
         });
 
-        let is_initial = self.first_time.is_none();
+        let is_initial = outline.last_event_at.is_none();
         match value {
-            None if state.value_bytes == 0 => {
-                return Err(BadRow::new(
-                    "the deleted key doesn't exist",
-                    "add it to the node's initial state",
-                ));
-            }
             Some(_) if is_initial && state.value_bytes > 0 => {
                 return Err(BadRow::new("the key already has an initial value", "give this write a time"));
             }
@@ -198,6 +194,7 @@ impl TracedCluster {
         }
 
         let bytes = value.map_or(0, TraceValue::bytes);
+        check_limit(bytes, ValueFile::VALUE_BYTES_MAX, "bytes in one value")?;
         self.value_bytes = self.value_bytes - state.value_bytes + bytes;
         state.value_bytes = bytes;
         outline.stored.bytes = outline.stored.bytes.max(self.value_bytes);

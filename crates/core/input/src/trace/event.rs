@@ -3,30 +3,34 @@
 use std::time::Duration;
 
 use rumormill_protocol::{MAX_KEY_BYTES, parse_duration};
-use rumormill_scenario::{MembershipChange, TraceValue, ValueFile, shortened};
+use rumormill_scenario::{MembershipChange, TraceValue, shortened};
+use serde::{Deserialize, Serialize};
 use time::{OffsetDateTime, format_description::well_known::Rfc3339};
 
-use super::{BadRow, check_limit, rows::Row};
+use super::{BadRow, rows::Row};
 
 /// Numbers from here on are Unix timestamps, starting in September 2001.
 const TIMESTAMP_MIN: f64 = 1e9;
 /// The same moment in milliseconds.
 const MILLISECOND_TIMESTAMP_MIN: f64 = 1e12;
 
+#[derive(Serialize, Deserialize)]
 pub(super) struct Event {
+    pub(super) line: u64,
     /// `None` for the initial state.
-    pub(super) time: Option<EventTime>,
+    pub(super) at: Option<Duration>,
     pub(super) node: String,
     pub(super) operation: Operation,
 }
 
 #[derive(Clone, Copy)]
-pub(super) enum EventTime {
+enum EventTime {
     Offset(Duration),
     /// Since the Unix epoch.
     Timestamp(Duration),
 }
 
+#[derive(Serialize, Deserialize)]
 pub(super) enum Operation {
     /// A key and its new value, or `None` to delete it.
     Write(String, Option<TraceValue>),
@@ -34,8 +38,8 @@ pub(super) enum Operation {
 }
 
 impl Event {
-    pub(super) fn parse(row: Row) -> Result<Self, BadRow> {
-        let time = if row.time.0.is_empty() { None } else { Some(time(&row.time.0)?) };
+    pub(super) fn parse(row: Row, line: u64, clock: &mut Clock) -> Result<Self, BadRow> {
+        let at = if row.time.0.is_empty() { None } else { Some(clock.advance(time(&row.time.0)?)?) };
         let node = name("node", row.node.0)?;
         let key = row.key.0;
 
@@ -56,7 +60,46 @@ impl Event {
                 return Err(BadRow::new(problem, "expected write, delete, crash, leave or join"));
             }
         };
-        Ok(Self { time, node, operation })
+
+        let may_be_initial = clock.first.is_none() && matches!(operation, Operation::Write(_, Some(_)));
+        if at.is_none() && !may_be_initial {
+            return Err(BadRow::new("the row has no time", "only writes at the start may omit it"));
+        }
+        Ok(Self { line, at, node, operation })
+    }
+
+    pub(super) const fn is_join(&self) -> bool {
+        matches!(self.operation, Operation::Membership(MembershipChange::Join))
+    }
+}
+
+/// Turns the times of a file into offsets. Timestamps count from the first one.
+#[derive(Default)]
+pub(super) struct Clock {
+    first: Option<EventTime>,
+    pub(super) latest: Duration,
+}
+
+impl Clock {
+    fn advance(&mut self, time: EventTime) -> Result<Duration, BadRow> {
+        let offset = match (*self.first.get_or_insert(time), time) {
+            (EventTime::Offset(_), EventTime::Offset(offset)) => Some(offset),
+            (EventTime::Timestamp(first), EventTime::Timestamp(now)) => now.checked_sub(first),
+            _ => return Err(BadRow::new("offsets and timestamps are mixed", "use one of them throughout")),
+        };
+        let Some(offset) = offset.filter(|offset| *offset >= self.latest) else {
+            return Err(BadRow::new("time runs backwards", "sort the rows by time"));
+        };
+        if offset.as_secs() > u32::MAX.into() {
+            return Err(BadRow::new("the trace lasts more than a century", "check the unit of `time`"));
+        }
+
+        self.latest = offset;
+        Ok(offset)
+    }
+
+    pub(super) const fn first_offset(&self) -> Duration {
+        if let Some(EventTime::Offset(offset)) = self.first { offset } else { Duration::ZERO }
     }
 }
 
@@ -78,7 +121,6 @@ fn value(text: &str, bytes: &str) -> Result<Option<TraceValue>, BadRow> {
         },
         _ => return Err(BadRow::new("both `value` and `bytes` are set", "remove one of them")),
     };
-    check_limit(value.bytes(), ValueFile::VALUE_BYTES_MAX, "bytes in one value")?;
     Ok(Some(value))
 }
 

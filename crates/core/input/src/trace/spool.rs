@@ -1,4 +1,4 @@
-//! Keeps the writes of a trace in an unnamed temporary file.
+//! Keeps the events of a trace in an unnamed temporary file.
 //!
 //! Every run then replays exactly what was validated, even if the trace came from a pipe or has changed since.
 
@@ -6,27 +6,31 @@ use std::{
     fs::File,
     io::{self, BufRead, BufReader, Read, Write},
     iter,
+    marker::PhantomData,
     os::unix::fs::FileExt,
     sync::Arc,
 };
 
-use rumormill_scenario::{TraceWrite, WriteSource};
+use serde::{Serialize, de::DeserializeOwned};
 
-/// A zstd stream of writes, each encoded with postcard and preceded by its length.
-pub(super) struct Spool(zstd::Encoder<'static, File>);
+/// Starts a new pass over a finished spool.
+pub(super) type Source<T> = Arc<dyn Fn() -> Box<dyn Iterator<Item = T>> + Send + Sync>;
 
-impl Spool {
+/// A zstd stream of items, each encoded with postcard and preceded by its length.
+pub(super) struct Spool<T>(zstd::Encoder<'static, File>, PhantomData<T>);
+
+impl<T: Serialize + DeserializeOwned + 'static> Spool<T> {
     pub(super) fn new() -> io::Result<Self> {
-        zstd::Encoder::new(tempfile::tempfile()?, 1).map(Self)
+        Ok(Self(zstd::Encoder::new(tempfile::tempfile()?, 1)?, PhantomData))
     }
 
-    pub(super) fn push(&mut self, write: &TraceWrite) -> io::Result<()> {
-        let encoded = postcard::to_stdvec(write).map_err(io::Error::other)?;
+    pub(super) fn push(&mut self, item: &T) -> io::Result<()> {
+        let encoded = postcard::to_stdvec(item).map_err(io::Error::other)?;
         self.0.write_all(&encoded.len().to_le_bytes())?;
         self.0.write_all(&encoded)
     }
 
-    pub(super) fn finish(self) -> io::Result<WriteSource> {
+    pub(super) fn finish(self) -> io::Result<Source<T>> {
         let file = Arc::new(self.0.finish()?);
         Ok(Arc::new(move || {
             let decoder = zstd::Decoder::new(SharedFile { file: file.clone(), offset: 0 });
@@ -36,7 +40,7 @@ impl Spool {
     }
 }
 
-fn next(stream: &mut impl BufRead) -> io::Result<Option<TraceWrite>> {
+fn next<T: DeserializeOwned>(stream: &mut impl BufRead) -> io::Result<Option<T>> {
     if stream.fill_buf()?.is_empty() {
         return Ok(None);
     }

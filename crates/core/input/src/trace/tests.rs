@@ -35,6 +35,17 @@ a,3,delete,status,,
 a,5,leave
 a,6,join"#;
 
+fn read(file: impl Read) -> Result<Trace, TraceError> {
+    super::read(file, TraceWindow::default())
+}
+
+/// Reads rows that semicolons separate. The start, the warm-up and the duration are in seconds.
+fn window(rows: &str, seconds: [u64; 3]) -> Result<Trace, TraceError> {
+    let [from, warm_up, measure] = seconds.map(Duration::from_secs);
+    let text = format!("time,node,event,key,bytes;{rows}").replace(';', "\n");
+    super::read(text.as_bytes(), TraceWindow { from, warm_up, measure: Some(measure) })
+}
+
 fn writes(file: impl Read) -> Vec<TraceWrite> {
     read(file).expect("a valid trace").writes().collect()
 }
@@ -63,6 +74,37 @@ fn timestamps_count_from_the_first_event() {
 }
 
 #[test]
+fn what_precedes_a_window_becomes_its_state_and_membership() {
+    let folded = ",a,,x,1;100,a,,x,2;101,a,,y,3;102,a,delete,y;103,b,,x,4;104,b,leave;105,c,,x,5;106,c,crash";
+    let warm_up = "115,a,,x,6;116,d,,x,7;117,d,crash;118,c,join";
+    let rows = format!("{folded};{warm_up};120,c,,x,8;130,a,,x,99999999;131,e,crash;132,f,join;133,f,leave");
+    let trace = window(&rows, [20, 5, 10]).expect("the huge value is not used");
+
+    // The members are a, c and e.
+    let states = trace
+        .outline
+        .nodes
+        .iter()
+        .map(|node| Vec::from_iter(node.initial_state.iter().map(|(_, value)| value.bytes())));
+    assert_eq!(Vec::from_iter(states), [vec![2], vec![5], vec![]]);
+    assert_eq!(trace.outline.initial_nodes, [0, 1, 2]);
+    assert_eq!(
+        Vec::from_iter(trace.writes().map(|write| (write.at.as_secs(), write.node))),
+        [(0, 0), (5, 1)]
+    );
+    assert_eq!(trace.duration().as_secs(), 15);
+    assert!(matches!(window(&rows, [34, 5, 10]), Err(TraceError::EndsEarly(_))));
+}
+
+#[test]
+fn only_joins_at_time_zero_are_initial_members() {
+    let members = |rows| window(rows, [0, 0, 60]).expect("a valid trace").outline.initial_nodes.len();
+    assert_eq!(members("0,a,join;0,b,join;1,c,join"), 2);
+    assert_eq!(members("5,a,join;5,b,join;6,c,join"), 0);
+    assert_eq!(members(",a,,k,1;5,a,join;5,b,join;6,c,join;7,c,,k,1"), 2);
+}
+
+#[test]
 fn errors_give_the_line() {
     let rows = [
         "1,a,dies",
@@ -77,7 +119,6 @@ fn errors_give_the_line() {
         "1,a,,k,v;,a,,k,v",
         ",a,crash",
         ",a,,k,v;,a,,k,w",
-        "1,a,delete,k",
         "1,a,,k",
         "1,,,k,v",
         "1,a,,k,v,9",
@@ -157,8 +198,9 @@ fn damaged_files() -> impl Strategy<Value = Vec<u8>> {
 proptest! {
     /// Set `PROPTEST_CASES` for a longer campaign.
     #[test]
-    fn a_damaged_file_is_rejected_or_replays_in_order(file in damaged_files()) {
-        if let Ok(trace) = read(&file[..]) {
+    fn a_damaged_file_is_rejected_or_replays_in_order(file in damaged_files(), seconds in [0..4_u64, 0..2, 1..9]) {
+        let [from, warm_up, measure] = seconds.map(Duration::from_secs);
+        if let Ok(trace) = super::read(&file[..], TraceWindow { from, warm_up, measure: Some(measure) }) {
             prop_assert!(trace.writes().is_sorted_by_key(|write| write.at));
             prop_assert_eq!(trace.writes().count() as u64, trace.outline.writes);
         }

@@ -29,7 +29,7 @@ pub(crate) struct Collectors {
     queues: QueuesCollector,
     pub(crate) recovery: RecoveryCollector,
     pub(crate) detection: DetectionCollector,
-    throughput: ThroughputCollector,
+    pub(crate) throughput: ThroughputCollector,
     stages: StagesCollector,
     workload: WorkloadCollector,
     pub(crate) convergence: ConvergenceCollector,

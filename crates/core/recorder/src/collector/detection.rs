@@ -49,15 +49,23 @@ impl Collector for DetectionCollector {
                 if truth.generations.unaware_observers(departure.node).next().is_some() {
                     self.failures.record_early_crash(departure.node, at);
                 } else {
-                    self.record_crash(at, departure);
+                    self.record_crash(at, departure, truth);
                 }
+            }
+            Observation::Down(departure) => self.failures.record_down(departure.node),
+            Observation::Reported {
+                node,
+                event: event @ (Event::Alive(member) | Event::DeclaredDead(member) | Event::Left(member)),
+            } if !truth.generations.is_always_up(node) => {
+                self.failures
+                    .record_belief(Pair { observer: node, member }, matches!(event, Event::Alive(_)));
             }
             Observation::Reported { event: Event::Suspected(member), .. }
                 if !truth.generations.is_up(member, at) =>
             {
                 self.failures.record_suspicion(at, member);
             }
-            Observation::Detected(pair) => self.failures.record_declared_dead(at, pair.observer, pair.member),
+            Observation::Detected(pair) => self.failures.record_declared_dead(at, pair, &truth.generations),
             Observation::FalsePositive(pair) => self.record_false_positive(at, pair, truth),
             Observation::FalsePositiveEnded(pair) => self.false_positives.record_end(at, pair),
             Observation::FinalView { pair, status, generation }
@@ -75,7 +83,7 @@ impl Collector for DetectionCollector {
     }
 
     fn is_settled(&self, truth: &GroundTruth) -> bool {
-        truth.has_partial_views || self.failures.is_settled(&self.observers(truth))
+        truth.has_partial_views || self.failures.is_settled(&truth.generations)
     }
 
     fn finish(&self, end: &End<'_>, run: &mut Run) {
@@ -86,13 +94,12 @@ impl Collector for DetectionCollector {
             return;
         }
 
-        let observers = self.observers(end.truth);
         let node_seconds = generations.seconds(&(end.traffic.before.at..end.at));
         run.details.observed_node_seconds = node_seconds.iter().sum::<f64>().round() as u64;
         run.metrics.set(metric::FALSE_SUSPICIONS, end.truth.false_suspicions.counted());
 
-        self.failures.report(end.at, &observers, run);
-        self.failures.by_zone(end.at, &observers, zones).report(metric::DETECTION_PER_OBSERVER, run);
+        self.failures.report(end.at, generations, run);
+        self.failures.by_zone(end.at, generations, zones).report(metric::DETECTION_PER_OBSERVER, run);
         if end.is_cut_off {
             run.discard(|row| row == metric::UNDETECTED);
         }
@@ -102,16 +109,6 @@ impl Collector for DetectionCollector {
 }
 
 impl DetectionCollector {
-    /// Whether each node counts as an observer: the nodes that never go down or, if there are none, those that
-    /// have been up since before the first crash.
-    fn observers(&self, truth: &GroundTruth) -> Vec<bool> {
-        if truth.generations.count_always_up() > 0 {
-            return truth.generations.up_throughout_by_node();
-        }
-        let first_crash = self.first_crash();
-        truth.generations.up_since().into_iter().map(|since| since.is_some() && since < first_crash).collect()
-    }
-
     /// Adds the detection latencies of an earlier phase, which must have detected all of its crashes.
     pub(crate) fn include_earlier_crashes(&mut self, earlier: &Run) {
         self.failures.earlier.clone_from(&earlier.recording.histograms);
@@ -124,17 +121,21 @@ impl DetectionCollector {
 
     /// For each crash that all observers know, the time from the crash to its last detection.
     pub(crate) fn detection_times(&self, truth: &GroundTruth) -> Vec<Range<Time>> {
-        self.failures.detection_times(&self.observers(truth))
+        self.failures.detection_times(&truth.generations)
     }
 
     /// Records a crash. Existing suspicions and false positives about the node become instant detections.
-    fn record_crash(&mut self, at: Time, departure: &Departure) {
+    fn record_crash(&mut self, at: Time, departure: &Departure, truth: &GroundTruth) {
         self.failures.record_crash(departure.node, at);
         if departure.was_suspected || !departure.declared_dead_by.is_empty() {
             self.failures.record_suspicion(at, departure.node);
         }
         for &observer in &departure.declared_dead_by {
-            self.failures.record_declared_dead(at, observer, departure.node);
+            self.failures.record_declared_dead(
+                at,
+                Pair { observer, member: departure.node },
+                &truth.generations,
+            );
         }
     }
 
@@ -202,11 +203,14 @@ impl DetectionCollector {
         // Some protocols forget dead members after a while.
         let has_forgotten = status == Status::Unknown
             && (self.failures.has_declared_dead(observer, member) || self.failures.is_early(member));
-        let has_missed = if truth.generations.count_always_up() > 0 {
-            truth.generations.is_always_up(observer) && status != Status::Dead && !has_forgotten
+        let generations = &truth.generations;
+        let has_missed = if generations.is_always_up(observer) {
+            status != Status::Dead && !has_forgotten
         } else {
-            // An observer that started later may never have known the member.
-            matches!(status, Status::Alive | Status::Suspect)
+            // A node that started later may never have known the member. If every node did, they all count.
+            let counts = self.failures.is_witness(Pair { observer, member }, generations)
+                || generations.count_always_up() == 0;
+            counts && matches!(status, Status::Alive | Status::Suspect)
         };
 
         if has_missed && let Some(crashed) = self.failures.mark_missed(member) {

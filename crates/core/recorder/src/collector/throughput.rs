@@ -1,16 +1,18 @@
 //! Measures throughput and decides whether the cluster kept up.
 
 mod backlog;
+mod edges;
 mod outstanding;
 
 use std::{ops::Range, time::Duration};
 
 use rumormill_protocol::{Time, UnreportedData};
-use rumormill_results::{Run, metric};
+use rumormill_results::{Problem, Run, metric};
 use rumormill_scenario::FaultKind;
 
 use self::{
     backlog::{Backlog, WriteLatency},
+    edges::Edges,
     outstanding::Outstanding,
 };
 use crate::{
@@ -37,6 +39,7 @@ pub(crate) struct ThroughputCollector {
     dropped_writes: u64,
     /// Totals over finished writes. Open writes are still in the ground truth.
     totals: ThroughputTotals,
+    edges: Edges,
 }
 
 /// The sums over writes. Unless a field states otherwise, only those of the measured phase count.
@@ -64,7 +67,10 @@ impl Collector for ThroughputCollector {
                 self.late_writes += 1;
             }
             Observation::WriteDropped => self.dropped_writes += 1,
-            Observation::WriteFinished(reach) => self.totals.add(reach, &truth.measured),
+            Observation::WriteFinished(reach) => {
+                self.totals.add(reach, &truth.measured);
+                self.edges.add(reach, &truth.measured);
+            }
             _ => {}
         }
     }
@@ -116,6 +122,20 @@ impl Collector for ThroughputCollector {
         if end.capabilities.clock.is_some() {
             run.metrics.set(metric::DELIVERIES_PER_CPU, (deliveries / end.usage.cpu_seconds).round());
         }
+    }
+}
+
+impl ThroughputCollector {
+    /// Whether the deliveries in flight at the ends of the measured phase distort the run's bandwidth.
+    pub(crate) fn edge_effect(&self, end: &End<'_>, run: &Run) -> Option<Problem> {
+        let GroundTruth { writes, generations, measured, .. } = end.truth;
+        if end.is_cut_off || end.capabilities.unreported.contains(&UnreportedData::Writes) {
+            return None;
+        }
+
+        let mut edges = self.edges.clone();
+        writes.for_each_since(Time::ZERO, &generations.receivers(), |reach| edges.add(reach, measured));
+        edges.problem(end, run.metrics.or_zero(metric::BANDWIDTH_CLUSTER) * end.traffic.seconds())
     }
 }
 

@@ -72,6 +72,7 @@ impl Recorder<'_> {
             preload_problem: outcome.boot.preload_problem.clone(),
             unsteady_change: outcome.boot.unsteady_change,
             is_nondeterministic: outcome.capabilities.unreported.contains(&UnreportedData::Hashes),
+            edge_effect: None,
             state_drift: drift::of_state(traffic, &self.truth, run.metrics.count(metric::WRITES)),
             bandwidth_drift: drift::of_bandwidth(traffic, run.metrics.count(metric::WRITES)),
             handshakes: handshake_cause(traffic, &run.details.transport, run.metrics.count(metric::FAILURES)),

@@ -1,9 +1,9 @@
 //! Assembles a run's result.
 
-use rumormill_protocol::{NodeId, Time, UnreportedData};
+use rumormill_protocol::{NodeId, Time, Unit, UnreportedData};
 use rumormill_results::{
     Anomaly, AnomalyKind, Conditions, Details, FleetResult, MachineUsage, MetricGroup, Optimization, Phase,
-    Run, StrategyInfo, metric,
+    Problem, Run, StrategyInfo, Value, metric,
 };
 
 use super::Recorder;
@@ -96,7 +96,12 @@ impl<'a> Recorder<'a> {
             details.anomalies.insert(0, silence);
         }
 
-        let evidence = self.evidence(&run, traffic, outcome);
+        let edge_effect = self.collectors.throughput.edge_effect(&end, &run);
+        if matches!(edge_effect, Some(Problem::DeliveriesAfterPhase { .. })) {
+            mark_traffic_as_lower_bound(&mut run);
+        }
+
+        let evidence = Evidence { edge_effect, ..self.evidence(&run, traffic, outcome) };
         self.discard_unreported(&outcome.capabilities, &mut run);
         (run, evidence)
     }
@@ -183,4 +188,11 @@ fn silence(traffic: &Traffic<'_>) -> Option<Anomaly> {
     let at_us = micros(traffic.silent_since()?) as i64;
     let nodes = traffic.after.snapshot.nodes.iter().filter(|node| !node.crashed).count() as u64;
     Some(Anomaly { kind: AnomalyKind::Silence, at_us, node: 0, first_observer: 0, nodes, write: None })
+}
+
+fn mark_traffic_as_lower_bound(run: &mut Run) {
+    let marked = run.metrics.iter().map(|(metric, value)| {
+        (metric, Value { is_lower_bound: value.is_lower_bound || metric.unit == Unit::Rate, ..value })
+    });
+    run.metrics = marked.collect();
 }

@@ -155,7 +155,7 @@ impl Generations {
     }
 
     /// The beginning of the current generation of a node. `None` if the node is down.
-    fn generation_began_at(&self, node: NodeId) -> Option<Time> {
+    pub(crate) fn generation_began_at(&self, node: NodeId) -> Option<Time> {
         let Some(transient) = self.transient.get(&node) else { return Some(Time::ZERO) };
         transient
             .latest
@@ -275,11 +275,6 @@ impl Generations {
         self.transient.keys().copied()
     }
 
-    /// Indexed by node ID: whether the node is up for the whole run so far.
-    pub(crate) fn up_throughout_by_node(&self) -> Vec<bool> {
-        self.ids().map(|node| self.is_always_up(node)).collect()
-    }
-
     /// All generations of all nodes, as receivers of writes.
     pub(crate) fn receivers(&self) -> Receivers {
         let restarted = self.transient.iter().flat_map(|(&node, transient)| {
@@ -324,7 +319,7 @@ impl Generations {
         self.transient.get(&node).and_then(|transient| transient.latest.as_ref())
     }
 
-    fn ids(&self) -> impl Iterator<Item = NodeId> {
+    pub(crate) fn ids(&self) -> impl Iterator<Item = NodeId> {
         (0..self.nodes as u32).map(NodeId)
     }
 }

@@ -88,6 +88,7 @@ struct OpenWrite {
     scheduled_at: Option<Time>,
     /// Only set with [`Writes::tracks_keys`].
     key: Option<Key>,
+    value_bytes: usize,
     /// The time of the next write to the same key.
     replaced_at: Option<Time>,
     /// Number of nodes that applied it.
@@ -205,6 +206,7 @@ impl Writes {
 
         let write = self.open.entry(dot).or_default();
         write.request_number = number;
+        write.value_bytes = request.as_ref().and_then(|request| request.value_bytes).unwrap_or(0);
         if self.tracks_keys {
             write.key = request.as_ref().map(|request| request.key.clone());
         }

@@ -3,7 +3,7 @@
 
 use rumormill_protocol::{MessageCategory, NodeId};
 use rumormill_results::{Drift, mean};
-use rumormill_scenario::{Scenario, ValueFile};
+use rumormill_scenario::{Scenario, Trace, ValueFile};
 
 use crate::{
     traffic::{IntervalCounts, SNAPSHOT_INTERVALS, Traffic, changes_traffic},
@@ -56,8 +56,7 @@ impl Moments {
 /// Detects drift in the state size of always-up nodes, given the number of writes in the phase.
 pub(crate) fn of_state(traffic: &Traffic<'_>, truth: &GroundTruth, writes: u64) -> Option<Drift> {
     let scenario = traffic.scenario;
-    // The state of a trace is meant to change.
-    if scenario.owner_count() == 0 || scenario.traced_workload().is_some() {
+    if scenario.owner_count() == 0 {
         return None;
     }
 
@@ -79,8 +78,12 @@ pub(crate) fn of_state(traffic: &Traffic<'_>, truth: &GroundTruth, writes: u64) 
     let replaced = (writes as f64).min(scenario.stored_data().keys as f64);
     let error = (2.0 * replaced * file_sizes(scenario).variance()).sqrt();
     let change = (after.sum - before.sum).abs();
-    (change > (CHANGE_MIN * before.sum).max(ERRORS_MIN * error))
-        .then_some(Drift::State { from_bytes, to_bytes })
+    let trace_starts_empty = scenario.traced_workload().map(Trace::starts_empty);
+    (change > (CHANGE_MIN * before.sum).max(ERRORS_MIN * error)).then_some(Drift::State {
+        from_bytes,
+        to_bytes,
+        trace_starts_empty,
+    })
 }
 
 /// Detects drift in wire bytes, unless faults, stages or a trace would explain it.

@@ -282,6 +282,7 @@ fn trace(cluster: &Conditions) -> Option<String> {
         (trace.keys, "key"),
         (trace.writes, "write"),
         (trace.membership_events, "membership event"),
+        (trace.skipped_deletes, "ineffective delete"),
     ];
     let counts =
         counts.into_iter().filter_map(|(count, noun)| counted(iter::once(count), noun, &format!("{noun}s")));
@@ -290,6 +291,12 @@ fn trace(cluster: &Conditions) -> Option<String> {
         text += &format!(" in {}", time(trace.seconds));
     }
 
+    if trace.skipped_seconds > 0.0 {
+        text += &format!(" after skipping {}", age(trace.skipped_seconds));
+    }
+    if trace.starts_empty {
+        text += ", starting empty";
+    }
     if trace.warm_up_seconds > 0.0 {
         text += &format!(", the first {} as warm-up", time(trace.warm_up_seconds));
     } else if trace.writes > 0 {

@@ -151,7 +151,7 @@ pub struct ValueFileStats {
     pub compression_ratio: f64,
 }
 
-/// The whole file passed to `--trace`.
+/// The replayed part of the file passed to `--trace`.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct TraceStats {
@@ -165,6 +165,12 @@ pub struct TraceStats {
     pub membership_events: u64,
     /// Its duration, rounded up.
     pub seconds: f64,
+    /// How much of the file precedes it, and was folded into the initial state.
+    pub skipped_seconds: f64,
+    /// The number of deletes that weren't replayed because their key didn't exist.
+    pub skipped_deletes: u64,
+    /// Whether it has writes, but no initial state.
+    pub starts_empty: bool,
     /// How much of it served as the warm-up.
     pub warm_up_seconds: f64,
     /// Whether the measured phase ended before its last event.
@@ -181,7 +187,10 @@ impl TraceStats {
             membership_events: outline.nodes.iter().map(|node| node.membership.len() as u64).sum(),
             seconds: trace.duration().as_secs_f64(),
             warm_up_seconds: trace.warm_up.as_secs_f64(),
-            is_cut_short: outline.last_event_at >= Some(trace.warm_up + measured),
+            skipped_seconds: outline.starts_at.as_secs_f64(),
+            skipped_deletes: outline.skipped_deletes,
+            starts_empty: trace.starts_empty(),
+            is_cut_short: outline.cut_at.is_some() || outline.last_event_at >= Some(trace.warm_up + measured),
         }
     }
 }
@@ -208,6 +217,7 @@ impl Conditions {
         let writes = scenario.random_write_count() - warm_up_writes + scenario.fixed_writes().count as f64;
         let writers = scenario.workload.writers.nodes().len();
         let is_recorded = scenario.traced_workload().is_some_and(|trace| trace.outline.has_recorded_values);
+        let starts_empty = scenario.traced_workload().is_some_and(Trace::starts_empty);
         let has_own_size = scenario.random_write_count() > 0.0 && scenario.workload.values.file().is_none();
 
         let mut conditions = Self {
@@ -226,7 +236,7 @@ impl Conditions {
                 changed_fraction: None,
                 write_bytes: has_own_size.then_some(workload.write_bytes as f64),
                 state_bytes_per_node: Some(scenario.stored_data().bytes as f64 / cluster.nodes as f64),
-                age_seconds: scenario.assumed_age().map(|age| age.as_secs_f64()),
+                age_seconds: scenario.assumed_age().filter(|_| !starts_empty).map(|age| age.as_secs_f64()),
             },
             trace: workload.trace.as_ref().map(|trace| TraceStats::new(trace, phases.measure)),
             measured_seconds: phases.measure.as_secs_f64(),

@@ -9,7 +9,8 @@ use super::aggregate::{MergedHistograms, aggregate};
 use crate::{
     CheapestPassing, Difference, Headline, Histograms, Invocation, Metric, Metrics, Point, Problem,
     RatioMetric, Report, Row, Run, RunEntry, Setup, Status, Summary, Threshold, Verdict, VerdictStatus,
-    is_sync_behind, mean, merge_warnings, metric, warning::SEVERE_ERROR,
+    is_sync_behind, mean, merge_warnings, metric,
+    warning::{SEVERE_ERROR, is_edge_effect},
 };
 
 /// The variants that ratios refer to.
@@ -263,7 +264,7 @@ impl SummaryBuilder {
         let passing =
             (0..rows.len()).filter(|&index| rows[index].status == Status::Pass && is_sound(&rows[index]));
         let bandwidths =
-            passing.filter_map(|index| Some((rows[index].metrics.exact(metric::BANDWIDTH)?, index)));
+            passing.filter_map(|index| Some((rows[index].metrics.valid(metric::BANDWIDTH)?.number, index)));
         let Some((_, cheapest)) = bandwidths.min_by(|left, right| left.0.total_cmp(&right.0)) else {
             return Some(CheapestPassing { row: None });
         };
@@ -277,7 +278,7 @@ impl SummaryBuilder {
         let row = &rows[index];
         row.status.is_valid()
             && self.rows[index].values_error < SEVERE_ERROR
-            && !row.warnings.iter().any(|code| is_sync_behind(code))
+            && !row.warnings.iter().any(|code| is_sync_behind(code) || is_edge_effect(code))
             && !row.metrics.has_lost_data()
     }
 

@@ -58,6 +58,11 @@ pub enum Problem {
     SettingsWithoutEffect { settings: Vec<String> },
     /// Busy links let a periodic strategy complete only this fraction of its scheduled rounds.
     SyncBehind { fraction: f64 },
+    /// More deliveries were outstanding at the end of the `measured` phase than at its start, by this fraction of
+    /// its own. They `needed` this much more time.
+    DeliveriesAfterPhase { fraction: f64, measured: Duration, needed: Duration },
+    /// The opposite, as a fraction of the deliveries that took place in the phase.
+    DeliveriesFromWarmUp { fraction: f64 },
     /// The warm-up was too short for write traffic to reach a steady state.
     ShortWarmUp { warm_up: Duration, needed: Duration },
     /// The traffic still changed by this fraction between two windows when the warm-up began.
@@ -233,6 +238,8 @@ impl Problem {
             Self::Unsupported { .. } => "unsupported",
             Self::SettingsWithoutEffect { .. } => "settings-without-effect",
             Self::SyncBehind { .. } => "sync-behind",
+            Self::DeliveriesAfterPhase { .. } => "late-deliveries",
+            Self::DeliveriesFromWarmUp { .. } => "warm-up-deliveries",
             Self::Drift(_) => "drift",
             Self::RepeatedValues { .. } => "repeated-values",
             Self::SmallTrainingSet { .. } => "small-training-set",

@@ -72,7 +72,7 @@ fn why_not_swept(path: &str, key: &ScenarioKey) -> Option<&'static str> {
         "seed" | "repetitions" => "to run several seeds, set `repetitions` to a single number such as 5",
         regions::KEY => "sweep `topology` instead, or use a separate scenario for each file",
         named::KEY => "run a separate command for each workload",
-        "name" | "matrix" | "thresholds" | trace::KEY => "set it to a single value",
+        "name" | "matrix" | "thresholds" | trace::KEY | trace::FROM_KEY => "set it to a single value",
         _ if key.shape != Shape::Value || is_in_list && paths::in_list(path).is_none() => {
             "use a separate scenario for each value"
         }

@@ -92,6 +92,10 @@ pub struct WorkloadSettings {
     /// here. You must then pass the same file whenever you run the scenario.
     #[serde(with = "As::<Trace>")]
     pub trace: Option<Trace>,
+    /// How far into the trace the measured phase begins. The writes just before that are the warm-up, which
+    /// defaults to 30 s, and everything earlier becomes the initial state and membership.
+    #[serde(with = "Span::<0, { 36_525 * DAY }>")]
+    pub trace_from: Option<Duration>,
 }
 
 choices! {

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use humantime::format_duration;
-use rumormill_protocol::settings::DAY;
+use rumormill_protocol::{parse_duration, settings::DAY};
 
-use super::{KEY, Trace};
+use super::{FROM_KEY, KEY, Trace, TraceWindow};
 use crate::{
     Scenario, ScenarioBuilder, ScenarioError,
     workload::{
@@ -34,7 +34,23 @@ pub(crate) const SUPPLIED_KEYS: [&str; 15] = [
     "write",
 ];
 
+/// The default warm-up before `workload.trace_from`. Even in large clusters, writes spread in less.
+const WARM_UP: Duration = Duration::from_secs(30);
+
 impl ScenarioBuilder {
+    /// The part of a trace that covers every point of the matrix.
+    pub fn trace_window(&self) -> TraceWindow {
+        // There is no limit if any point has an automatic duration.
+        let longest = |key| {
+            let durations: Option<Vec<_>> =
+                self.values_of(key).iter().map(|text| parse_duration(text).ok()).collect();
+            durations?.into_iter().max()
+        };
+        let from = longest(FROM_KEY).unwrap_or_default();
+        let warm_up = longest("phases.warm_up").unwrap_or(WARM_UP.min(from));
+        TraceWindow { from, warm_up, measure: longest("phases.measure") }
+    }
+
     /// Replays `trace`. If it has writes, it replaces the workload of the earlier layers.
     ///
     /// # Errors
@@ -59,7 +75,11 @@ impl ScenarioBuilder {
 
     /// Attaches the trace, and applies the defaults that it implies.
     pub(crate) fn resolve_trace(&self, scenario: &mut Scenario) -> Result<(), ScenarioError> {
-        let Some(named) = &scenario.workload.trace else { return Ok(()) };
+        let Some(named) = &scenario.workload.trace else {
+            let error =
+                || ScenarioError::conflict(FROM_KEY, "is set without a trace".to_owned(), "add `--trace`");
+            return scenario.workload.trace_from.map_or(Ok(()), |_| Err(error()));
+        };
         let Some(mut trace) = self.trace.clone().filter(|trace| trace.sha256 == named.sha256) else {
             return Err(values::missing_file_error(KEY, &named.sha256, "--trace"));
         };
@@ -86,11 +106,26 @@ impl ScenarioBuilder {
 
 impl Scenario {
     fn adopt_workload(&mut self, trace: &mut Trace) -> Result<(), ScenarioError> {
+        let from = self.workload.trace_from.unwrap_or_default();
+        let available = from.saturating_sub(trace.outline.starts_at);
         if !std::mem::replace(&mut self.has_fixed_warm_up, true) {
-            self.phases.warm_up = Duration::ZERO;
+            self.phases.warm_up = available;
         }
+
         trace.warm_up = self.phases.warm_up;
-        if trace.outline.last_event_at.is_some_and(|at| at < trace.warm_up) {
+        if !from.is_zero() && trace.warm_up != available {
+            let problem = format!(
+                "is {}, but the replay begins {} before `--from`",
+                format_duration(trace.warm_up),
+                format_duration(available)
+            );
+            return Err(ScenarioError::conflict(
+                "phases.warm_up",
+                problem,
+                "set it to that value, or remove it",
+            ));
+        }
+        if trace.outline.cut_at.or(trace.outline.last_event_at).is_some_and(|at| at < trace.warm_up) {
             let problem = format!("is {}, which covers the whole trace", format_duration(trace.warm_up));
             return Err(ScenarioError::conflict("phases.warm_up", problem, "shorten it"));
         }
@@ -108,7 +143,7 @@ impl Scenario {
         Ok(())
     }
 
-    /// Checks that the phases suit the trace. Only a trace with writes may be cut short.
+    /// Checks that the phases suit the trace.
     pub(crate) fn check_trace_duration(&self) -> Result<(), ScenarioError> {
         let Some(trace) = &self.workload.trace else { return Ok(()) };
         let measure = self.phases.measure;
@@ -118,19 +153,17 @@ impl Scenario {
         let (problem, hint) = if measure > Duration::from_millis(DAY) {
             (
                 format!("lasts {} (the maximum is one day)", format_duration(measure)),
-                "use a shorter trace or `--duration`",
+                "measure a part of it, as with `--from 1h --duration 10m`",
             )
         } else if let Some(at) = first_change.filter(|at| *at < trace.warm_up) {
             (
                 format!("changes the membership at {}, in the warm-up", format_duration(at)),
-                "shorten `phases.warm_up`",
+                "use `--from` instead of `phases.warm_up`",
             )
-        } else if let Some(at) =
-            trace.outline.last_event_at.filter(|at| *at >= measure && !trace.is_workload())
-        {
+        } else if let Some(at) = trace.outline.cut_at.filter(|at| *at < trace.warm_up + measure) {
             (
-                format!("has an event at {}, after the measured phase", format_duration(at)),
-                "raise `--duration`",
+                format!("is cut at {}, before the measured phase ends", format_duration(at)),
+                "remove `--duration`",
             )
         } else {
             return Ok(());

@@ -38,6 +38,8 @@ pub(crate) struct Context {
     pub(crate) config: Arc<Config>,
     pub(crate) start: StartParams,
     pub(crate) stage: Stage,
+    /// See [`WarmBoot::prepares_for_writes`](rumormill_protocol::WarmBoot::prepares_for_writes).
+    pub(crate) prepares_for_writes: bool,
     pub(crate) random: RandomStreams,
     pub(crate) members: Members,
     pub(crate) neighbors: Neighbors,
@@ -123,6 +125,7 @@ impl Context {
             config: Arc::clone(config),
             start: *start,
             stage: Stage::Idle,
+            prepares_for_writes: false,
             random: RandomStreams::new(start.seed),
             members: Members::new(config.shared_cache.is_some()),
             neighbors: Neighbors::new(

@@ -1,11 +1,16 @@
 //! Detection latency for nodes that actually crashed, as opposed to false positives.
+//!
+//! The *observers* of a crash are the nodes that are up when it happens, except those that go down before noticing.
 
 use std::{collections::BTreeMap, ops::Range};
 
-use rumormill_protocol::{NodeId, Time};
+use rumormill_protocol::{NodeId, NodeSet, Time};
 use rumormill_results::{CensoredHistogram, Histograms, Run, metric};
 
-use crate::{collector::zone_times::ZoneTimes, truth::ZoneMap};
+use crate::{
+    collector::zone_times::ZoneTimes,
+    truth::{Generations, Pair, ZoneMap},
+};
 
 const NEVER: Time = Time(u64::MAX);
 
@@ -16,6 +21,9 @@ pub(super) struct Failures {
     /// Crashes of nodes whose join or restart was still spreading. Some observers have nothing to detect, so these
     /// have no latency, but they can be missed.
     early_crashes: BTreeMap<NodeId, Crash>,
+    /// For each node that has joined or restarted, the members that it considers alive. It has nothing to notice
+    /// about the others.
+    known_members: BTreeMap<NodeId, NodeSet>,
     /// The latencies of an earlier phase.
     pub(super) earlier: Histograms,
 }
@@ -49,8 +57,26 @@ impl Failures {
         }
     }
 
-    pub(super) fn record_declared_dead(&mut self, at: Time, observer: NodeId, member: NodeId) {
-        if let Some(crash) = self.crashes.get_mut(&member) {
+    pub(super) fn record_belief(&mut self, Pair { observer, member }: Pair, is_alive: bool) {
+        let known = self.known_members.entry(observer).or_default();
+        if is_alive { known.insert(member) } else { known.remove(member) }
+    }
+
+    pub(super) fn record_down(&mut self, node: NodeId) {
+        self.known_members.remove(&node);
+    }
+
+    /// Whether a node has been up ever since the member crashed.
+    pub(super) fn is_witness(&self, Pair { observer, member }: Pair, generations: &Generations) -> bool {
+        let crash = self.crashes.get(&member).or(self.early_crashes.get(&member));
+        crash.zip(generations.generation_began_at(observer)).is_some_and(|(crash, since)| since <= crash.at)
+    }
+
+    pub(super) fn record_declared_dead(&mut self, at: Time, pair: Pair, generations: &Generations) {
+        let Pair { observer, member } = pair;
+        if self.is_witness(pair, generations)
+            && let Some(crash) = self.crashes.get_mut(&member)
+        {
             if crash.declared_dead_at.len() <= observer.index() {
                 crash.declared_dead_at.resize(observer.index() + 1, NEVER);
             }
@@ -78,18 +104,28 @@ impl Failures {
         self.crashes.len() as u64
     }
 
+    /// The observers that have yet to notice this member's crash.
+    fn awaited(&self, member: NodeId, generations: &Generations) -> impl Iterator<Item = NodeId> {
+        let declared = &self.crashes[&member].declared_dead_at;
+        let silent =
+            generations.ids().filter(|node| declared.get(node.index()).is_none_or(|&at| at == NEVER));
+        silent.filter(move |&observer| {
+            let knows_member = self.known_members.get(&observer).is_some_and(|known| known.contains(member));
+            generations.is_always_up(observer)
+                || knows_member && self.is_witness(Pair { observer, member }, generations)
+        })
+    }
+
     /// Whether all observers have declared all failed nodes dead.
-    pub(super) fn is_settled(&self, live: &[bool]) -> bool {
-        let observer_count = live.iter().filter(|&&live| live).count();
-        self.crashes.values().all(|crash| crash.declaration_times(live).count() == observer_count)
+    pub(super) fn is_settled(&self, generations: &Generations) -> bool {
+        self.crashes.keys().all(|&member| self.awaited(member, generations).next().is_none())
     }
 
     /// For each failure that all observers know, the time from the crash to its last detection.
-    pub(super) fn detection_times(&self, live: &[bool]) -> Vec<Range<Time>> {
-        let observer_count = live.iter().filter(|&&live| live).count();
+    pub(super) fn detection_times(&self, generations: &Generations) -> Vec<Range<Time>> {
         let known =
-            self.crashes.values().filter(|crash| crash.declaration_times(live).count() == observer_count);
-        known.filter_map(|crash| Some(crash.at..crash.declaration_times(live).max()?)).collect()
+            self.crashes.iter().filter(|(member, _)| self.awaited(**member, generations).next().is_none());
+        known.filter_map(|(_, crash)| Some(crash.at..crash.declarations().map(|(_, at)| at).max()?)).collect()
     }
 
     pub(super) fn first_crash_at(&self) -> Option<Time> {
@@ -97,40 +133,38 @@ impl Failures {
     }
 
     /// The detection times by zone, for a run that ended at `end`.
-    pub(super) fn by_zone(&self, end: Time, live: &[bool], zones: &ZoneMap) -> ZoneTimes {
+    pub(super) fn by_zone(&self, end: Time, generations: &Generations, zones: &ZoneMap) -> ZoneTimes {
         let mut times = ZoneTimes::new(zones);
         if zones.names().is_empty() {
             return times;
         }
 
         for (&member, crash) in &self.crashes {
-            for (observer, _) in (0..).zip(live).filter(|(_, live)| **live) {
-                let declared_dead_at =
-                    crash.declared_dead_at.get(observer as usize).filter(|&&at| at != NEVER);
-                times.add(
-                    member,
-                    NodeId(observer),
-                    declared_dead_at.map(|&at| at - crash.at),
-                    end - crash.at,
-                );
+            let noticed = crash.declarations().map(|(observer, at)| (observer, Some(at - crash.at)));
+            for (observer, latency) in
+                noticed.chain(self.awaited(member, generations).map(|node| (node, None)))
+            {
+                times.add(member, observer, latency, end - crash.at);
             }
         }
         times
     }
 
-    /// Computes the metrics about real failures in a run that ended at `end`. Stores histograms in
-    /// `histograms`.
-    pub(super) fn report(&self, end: Time, live: &[bool], run: &mut Run) {
-        let observer_count = live.iter().filter(|&&live| live).count();
+    /// Computes the metrics about real failures in a run that ended at `end`.
+    pub(super) fn report(&self, end: Time, generations: &Generations, run: &mut Run) {
         let earlier = |metric| CensoredHistogram::from(self.earlier.get(metric).cloned().unwrap_or_default());
         let mut first_suspect = earlier(metric::FIRST_SUSPECT);
         let mut first_dead = earlier(metric::FIRST_DEAD);
         let mut all_dead = earlier(metric::DETECTION);
         let mut pairs = earlier(metric::DETECTION_PER_OBSERVER);
 
-        for crash in self.crashes.values() {
+        for (&member, crash) in &self.crashes {
+            let mut declarations: Vec<Time> = crash.declarations().map(|(_, at)| at).collect();
+            declarations.sort_unstable();
+            let observer_count = declarations.len() + self.awaited(member, generations).count();
+
             let waited = end - crash.at;
-            let first_dead_at = crash.declared_dead_at.iter().min().filter(|&&at| at != NEVER);
+            let first_dead_at = declarations.first();
             match crash.suspected_at {
                 Some(at) => first_suspect.record_observed(at - crash.at),
                 None if first_dead_at.is_none() && observer_count > 0 => {
@@ -145,8 +179,6 @@ impl Failures {
                 None => {}
             }
 
-            let mut declarations: Vec<Time> = crash.declaration_times(live).collect();
-            declarations.sort_unstable();
             for &at in &declarations {
                 pairs.record_observed(at - crash.at);
             }
@@ -174,8 +206,8 @@ impl Failures {
 }
 
 impl Crash {
-    /// The times at which live observers declared the crashed node dead.
-    fn declaration_times(&self, live: &[bool]) -> impl Iterator<Item = Time> {
-        self.declared_dead_at.iter().zip(live).filter(|&(&at, &live)| live && at != NEVER).map(|(&at, _)| at)
+    /// The observers that have declared the crashed node dead, and when.
+    fn declarations(&self) -> impl Iterator<Item = (NodeId, Time)> {
+        (0..).map(NodeId).zip(self.declared_dead_at.iter().copied()).filter(|&(_, at)| at != NEVER)
     }
 }

@@ -54,6 +54,16 @@ impl WriteCoverage<'_> {
         self.write.request_number
     }
 
+    /// The size of its value, which is 0 for a delete.
+    pub(crate) const fn value_bytes(&self) -> usize {
+        self.write.value_bytes
+    }
+
+    /// Whether its key had been written again by this time.
+    pub(crate) fn was_replaced_by(&self, at: Time) -> bool {
+        self.write.replaced_at.is_some_and(|replaced_at| replaced_at < at)
+    }
+
     /// Whether the write belongs to the measured phase.
     pub(crate) fn counts(&self) -> bool {
         self.writes.counts(self.scheduled_at)

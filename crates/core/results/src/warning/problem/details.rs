@@ -148,6 +148,8 @@ pub enum Drift {
         from_bytes: f64,
         /// At its end.
         to_bytes: f64,
+        /// For a trace with writes, whether it has no initial state.
+        trace_starts_empty: Option<bool>,
     },
     /// The bytes on the wire changed.
     Bandwidth {

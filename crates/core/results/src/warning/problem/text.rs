@@ -1,6 +1,6 @@
 //! User-facing messages for each [`Problem`].
 
-use std::fmt;
+use std::{fmt, time::Duration};
 
 use humantime::format_duration;
 use rumormill_protocol::{
@@ -103,11 +103,20 @@ impl fmt::Display for Problem {
                  may depend on when they were measured. Check that they hold with a longer --duration. This \
                  warning will remain, even with a longer warm-up.",
                 percent(*change)),
-            Self::Drift(Drift::State { from_bytes, to_bytes }) => write!(out,
+            Self::DeliveriesAfterPhase { fraction, measured, needed } => write!(out,
+                "On balance, {} of the deliveries were left until after the measured phase, so bandwidth is a \
+                 lower bound. If it ends in a burst, try --duration {} or a quiet last stage. Otherwise, add {} \
+                 to phases.warm_up, or use --from for a trace.",
+                percent(*fraction), whole_seconds(*measured + *needed), whole_seconds(*needed)),
+            Self::DeliveriesFromWarmUp { fraction } => write!(out,
+                "On balance, {} of the deliveries were left over from the warm-up, so bandwidth is overstated. \
+                 Use a longer --duration, or end the warm-up at a quieter moment.",
+                percent(*fraction)),
+            Self::Drift(Drift::State { from_bytes, to_bytes, trace_starts_empty }) => write!(out,
                 "Per-node state {} from {} to {} during the measured phase, so the metrics depend on its \
-                 duration. Use --value-size to make initial and written values the same size. With deletes \
-                 or hot keys, increase phases.warm_up.",
-                if to_bytes < from_bytes { "shrank" } else { "grew" }, bytes(*from_bytes), bytes(*to_bytes)),
+                 duration. {}",
+                if to_bytes < from_bytes { "shrank" } else { "grew" }, bytes(*from_bytes), bytes(*to_bytes),
+                state_hint(*trace_starts_empty)),
             Self::Drift(Drift::Churn { change }) => write!(out,
                 "Per-node bandwidth {} by {} between the two halves of the measured phase, so it depends on \
                  the duration. Joins add state, and any nodes that leave are remembered until they \
@@ -505,4 +514,23 @@ fn describe_stall(stall: &LongestStall) -> String {
         others => format!(" (plus {} shorter stalls)", count(others)),
     };
     format!("stalled for {lasted}, {into} into the {} phase{others}", stall.phase)
+}
+
+/// A duration as the command line accepts it, rounded up.
+fn whole_seconds(duration: Duration) -> String {
+    format!("{}s", duration.as_secs_f64().ceil())
+}
+
+const fn state_hint(trace_starts_empty: Option<bool>) -> &'static str {
+    match trace_starts_empty {
+        Some(true) => {
+            "The cluster started empty, which makes full-state gossip look cheap. Measure a later part of the \
+             trace with --from, or begin it with a snapshot (rows without a time)."
+        }
+        Some(false) => "Measure a later or shorter part of the trace with --from and --duration.",
+        None => {
+            "Use --value-size to make initial and written values the same size. With deletes or hot keys, \
+             increase phases.warm_up."
+        }
+    }
 }

@@ -119,6 +119,11 @@ impl DeltaTree {
     pub(super) fn join_tree(&mut self, replica: &mut Replica, cx: &mut Context, peer: NodeId) {
         self.leave_tree(replica, cx, peer);
         self.send_wave(cx, peer);
+
+        let needs_tree = cx.prepares_for_writes && self.tree.wave().is_none();
+        if needs_tree && cx.neighbors.iter().all(|neighbor| cx.links.is_up(neighbor)) {
+            self.start_wave_if_due(replica, cx);
+        }
     }
 
     /// Makes a link lazy and removes it from the tree, choosing a new parent if necessary.

@@ -1,0 +1,99 @@
+//! Compares the deliveries that are outstanding at the two ends of the measured phase.
+//!
+//! The phase pays for the first and not for the second, so its bandwidth is only right if they balance.
+
+use std::ops::Range;
+
+use rumormill_protocol::Time;
+use rumormill_results::Problem;
+use rumormill_scenario::{Scenario, Values};
+
+use crate::{collector::End, truth::WriteCoverage};
+
+/// The largest harmless difference, as a fraction of the phase's deliveries.
+const IMBALANCE_MAX: f64 = 0.1;
+
+/// At a constant rate, the ends also differ by chance. This many standard deviations are tolerated.
+const DEVIATIONS_MAX: f64 = 3.0;
+
+/// The approximate size of a delivery apart from its value.
+const OVERHEAD_BYTES: usize = 16;
+
+/// Sums of deliveries, each weighted by its size in bytes. The arrays are for the start and the end of the phase.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Edges {
+    /// Those of the phase's writes that weren't superseded.
+    due: f64,
+    /// Those that arrived later.
+    delayed: [f64; 2],
+    /// Those that never arrived.
+    missing: [f64; 2],
+    /// The variance of the difference between the ends, if writes are a Poisson process (Campbell's theorem).
+    variance: f64,
+    last_arrival: Time,
+}
+
+impl Edges {
+    /// Adds a write of the warm-up or the measured phase.
+    pub(super) fn add(&mut self, reach: &WriteCoverage<'_>, measured: &Range<Time>) {
+        if reach.was_lost_with_writer() {
+            return;
+        }
+
+        let deliveries = reach.deliveries();
+        let weight = |count: usize| count as f64 * (reach.value_bytes() + OVERHEAD_BYTES) as f64;
+        let missing_at = |edge| if reach.was_replaced_by(edge) { 0 } else { deliveries.missing_nodes.len() };
+        if reach.counts() {
+            self.due +=
+                weight(deliveries.times.len() - deliveries.superseded_times.len() + missing_at(measured.end));
+        }
+        self.last_arrival = self.last_arrival.max(deliveries.last);
+
+        let edges = [measured.start, measured.end].into_iter().enumerate();
+        for (index, edge) in edges.filter(|&(_, edge)| reach.scheduled_at < edge) {
+            self.missing[index] += weight(missing_at(edge));
+            if deliveries.last >= edge {
+                let count_after = |times: &[Time]| times.iter().filter(|&&at| at >= edge).count();
+                let superseded =
+                    if reach.was_replaced_by(edge) { count_after(&deliveries.superseded_times) } else { 0 };
+                let delayed = weight(count_after(&deliveries.times) - superseded);
+                self.delayed[index] += delayed;
+                self.variance += delayed * delayed;
+            }
+        }
+    }
+
+    /// The warning for a phase in which the cluster sent `wire_bytes`, if its ends differ too much.
+    pub(super) fn problem(&self, end: &End<'_>, wire_bytes: f64) -> Option<Problem> {
+        let scenario = end.scenario;
+        let mut growth = self.delayed[1] - self.delayed[0];
+        // A write that the protocol has given up on costs nothing more.
+        if !scenario.node.capabilities.may_lose_writes {
+            growth += self.missing[1] - self.missing[0];
+        }
+
+        let is_incompressible = scenario.workload.values == Values::Random && scenario.workload.change == 1.0;
+        let is_impossible = is_incompressible && wire_bytes < (1.0 - IMBALANCE_MAX) * self.due;
+        let is_chance = has_constant_rate(scenario) && growth.abs() <= DEVIATIONS_MAX * self.variance.sqrt();
+        if growth.abs() <= IMBALANCE_MAX * self.due || is_chance && !is_impossible {
+            return None;
+        }
+
+        let measured = &end.truth.measured;
+        let drained_at = if self.delayed[1] > 0.0 { self.last_arrival } else { end.at };
+        Some(if growth > 0.0 {
+            Problem::DeliveriesAfterPhase {
+                fraction: (growth / self.due).min(1.0),
+                measured: measured.end - measured.start,
+                needed: drained_at - measured.end,
+            }
+        } else {
+            Problem::DeliveriesFromWarmUp { fraction: growth / (growth - self.due) }
+        })
+    }
+}
+
+fn has_constant_rate(scenario: &Scenario) -> bool {
+    let is_scheduled = !scenario.stages.is_empty() || !scenario.writes.is_empty();
+    !is_scheduled && scenario.traced_workload().is_none() && !scenario.phases.warm_up.is_zero()
+}
