@@ -44,6 +44,8 @@ pub enum Conclusion {
     TooFewRuns,
     /// Nothing regressed, but a threshold or `--only` refers to a value that is marked with `!`.
     Marked,
+    /// Nothing failed, but a bandwidth is only a lower bound, and could hide a regression.
+    Bounded,
 }
 
 impl Conclusion {
@@ -56,7 +58,7 @@ impl Conclusion {
             Self::NoRegression if has_thresholds => Status::Pass,
             Self::NoRegression | Self::NotEvaluated => Status::Ok,
             Self::Regression => Status::Fail,
-            Self::NotComparable | Self::TooFewRuns | Self::Marked => Status::Invalid,
+            Self::NotComparable | Self::TooFewRuns | Self::Marked | Self::Bounded => Status::Invalid,
         }
     }
 }
@@ -153,6 +155,8 @@ impl Comparison {
             thresholds.iter().flat_map(|result| &result.checks).filter(|check| !check.passed).peekable();
         let conclusion = if is_undecided {
             Conclusion::TooFewRuns
+        } else if failed.peek().is_none() && diff.rows.iter().any(ComparedMetric::may_hide_traffic) {
+            Conclusion::Bounded
         } else if failed.peek().is_some() && failed.all(|check| check.is_invalid) {
             Conclusion::Marked
         } else {

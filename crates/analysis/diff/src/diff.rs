@@ -1,6 +1,7 @@
 //! The differences between two results, metric by metric.
 
 use derive_more::Display;
+use rumormill_protocol::Unit;
 use rumormill_results::{Metric, Value};
 use serde::Serialize;
 
@@ -128,6 +129,12 @@ impl ComparedMetric {
             is_judged: false,
             finding: Finding::NotEvaluated,
         }
+    }
+
+    /// Whether this is a judged byte rate whose lower bound leaves open if it has grown.
+    pub(crate) fn may_hide_traffic(&self) -> bool {
+        let is_open = self.new_is_bound || self.old_is_bound && self.new > self.old;
+        is_open && self.is_judged && self.metric.unit == Unit::Rate
     }
 
     pub(crate) const fn is_marked(&self) -> bool {

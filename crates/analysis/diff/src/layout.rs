@@ -222,6 +222,7 @@ impl Conclusion {
             Self::Regression => &failures.to_string(),
             Self::NotEvaluated => "Not evaluated: --across needs --threshold or --only to pass or fail",
             Self::TooFewRuns => "Undecided: too few runs to tell a change from noise",
+            Self::Bounded => "Undecided: the bandwidth is only a lower bound",
             Self::Marked => "Undecided: values marked with ! depend on the machine",
             Self::NotComparable => "Not comparable: the cluster, network, workload or sweep differs",
         };

@@ -40,9 +40,15 @@ pub enum TraceError {
     /// The file has no events.
     #[error("no events found\nhint: expected JSON Lines, or CSV with a header")]
     Empty,
-    /// The window begins after the last event, which has this time.
-    #[error("the last event is {} into the trace\nhint: choose an earlier `--from`", units::seconds(.0.as_secs_f64()))]
-    EndsEarly(Duration),
+    /// A run can't last that long. The busiest minute begins this many seconds into the trace.
+    #[error(
+        "it lasts more than a day, which is the limit for a run\n\
+         hint: choose a part of it, such as the busiest: `--from {0}s --duration 2m`"
+    )]
+    TooLong(u64),
+    /// Nothing happens in the window. The number is the same as in [`Self::TooLong`].
+    #[error("the chosen part has no events\nhint: the busiest part begins at `--from {0}s`")]
+    NoEvents(u64),
     /// The trace has writes, but the window has neither writes nor state.
     #[error("the chosen part has no writes and no state\nhint: change `--from` or raise `--duration`")]
     EmptyWindow,
@@ -63,6 +69,10 @@ impl BadRow {
     fn new(problem: impl ToString, hint: &'static str) -> Self {
         Self { problem: problem.to_string(), hint }
     }
+
+    fn node_is_down(name: &str) -> Self {
+        Self::new(format!("node {name:?} is down"), "add a join first, or merge its overlapping outages")
+    }
 }
 
 fn check_limit(count: usize, max: usize, what: &str) -> Result<(), BadRow> {
@@ -79,9 +89,11 @@ fn check_limit(count: usize, max: usize, what: &str) -> Result<(), BadRow> {
 /// All events of a file, which are well-formed and in order.
 struct Recording {
     events: Source<Event>,
-    /// Whether any write has a time.
-    has_writes: bool,
-    clock: Clock,
+    /// Whether it has an initial state or any other write.
+    is_workload: bool,
+    /// Where time zero is. Membership events alone are a fault schedule, which keeps its offsets.
+    origin: Duration,
+    last_event_at: Duration,
 }
 
 /// Reads JSON Lines or CSV, and keeps what the `window` needs. Memory grows with the number of nodes and keys, but
@@ -114,6 +126,7 @@ fn parse(file: impl Read) -> Result<Recording, TraceError> {
     }
 
     let events = spool.finish()?;
-    events().next().ok_or(TraceError::Empty)?;
-    Ok(Recording { events, has_writes, clock })
+    let has_state = events().next().ok_or(TraceError::Empty)?.at.is_none();
+    let origin = if has_writes { clock.first_offset() } else { Duration::ZERO };
+    Ok(Recording { events, is_workload: has_state || has_writes, origin, last_event_at: clock.latest })
 }

@@ -294,7 +294,9 @@ fn compare_load_tests(args: &DiffArgs, min_effect: Option<f64>, registry: &Regis
 const fn exit_code(conclusion: Conclusion) -> u8 {
     match conclusion {
         Conclusion::Regression => CHECK_FAILED,
-        Conclusion::NotComparable | Conclusion::TooFewRuns | Conclusion::Marked => NOT_COMPARABLE,
+        Conclusion::NotComparable | Conclusion::TooFewRuns | Conclusion::Marked | Conclusion::Bounded => {
+            NOT_COMPARABLE
+        }
         Conclusion::NoRegression | Conclusion::NotEvaluated => SUCCESS,
     }
 }

@@ -213,8 +213,17 @@ fn fault(kind: &str, mut keys: Scenario, comes_back: bool) -> Value {
 
 #[test]
 fn the_menus_cover_every_key_of_the_network_the_workload_and_faults() {
-    // These take files, set other keys, or don't affect a simulated cluster.
-    let exempt = ["matrix", "trace", "name", "kind", "measured_nodes", "real_loss_max", "congestion_control"];
+    // These need files, set other keys, or don't affect a simulated cluster.
+    let exempt = [
+        "matrix",
+        "trace",
+        "trace_from",
+        "name",
+        "kind",
+        "measured_nodes",
+        "real_loss_max",
+        "congestion_control",
+    ];
     let menus = [NETWORK, SLOW_LINKS, WORKLOAD, FAULT, HARSH_FAULT].concat();
 
     for path in KEYS.iter().map(|key| text(&key["path"])) {

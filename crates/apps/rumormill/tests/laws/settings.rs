@@ -14,8 +14,9 @@ const SMALL: &str = "cluster.nodes = 12; workload.writes_per_second = 10
     workload.values = 'random'; phases.warm_up = '2s'; phases.measure = '5s'";
 
 /// These keys label or judge a result, choose its runs, need a file, or only matter to real hosts and programs.
-const EXEMPT: [&str; 9] = [
+const EXEMPT: [&str; 10] = [
     "workload.trace",
+    "workload.trace_from",
     "name",
     "zones.name",
     "thresholds",

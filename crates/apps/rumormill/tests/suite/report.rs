@@ -54,7 +54,7 @@ fn a_run_without_writes_has_a_chart() {
     let (code, printed) = rumormill(dir.path(), &["report", "idle", "--plot", "p.svg"]);
     assert_eq!(code, Some(0), "{printed}");
     let plot = fs::read_to_string(dir.path().join("p.svg")).expect("the file was written");
-    assert!(plot.contains("Bandwidth sent per node"), "{plot}");
+    assert!(plot.contains("Bandwidth · sent per node"), "{plot}");
 
     let message = error_message(&output(dir.path(), "report idle --plot p.gif"));
     assert!(message.contains(".svg"), "{message}");

@@ -143,14 +143,15 @@ fn a_late_burst_gives_a_lower_bound_until_the_suggested_duration_covers_it() {
     let burst = (0..50).map(|write| format!("9.9,{},,{write},,500;", write % 10));
     let dir = with_trace(&format!("0,0,,first,v;{}", String::from_iter(burst)));
     let run = |options: &str, code| {
-        let line =
-            "compare --on sim --sync full,delta --trace trace --threshold bandwidth<1MB/s --overwrite -o out";
+        let line = "compare --on sim --repetitions 3 --sync full,delta --trace trace --threshold bandwidth<1MB/s --overwrite -o out";
         let text = normalized_stdout(&mut command(dir.path(), &format!("{line} {options}")), code);
         (text, summary(&dir.path().join("out"))["rows"][0]["relative"].as_f64())
     };
 
     let (text, ratio) = run("", 1);
     assert!(ratio.is_none() && text.contains("The cluster started empty"), "{text}");
+    assert!(normalized_stdout(&mut command(dir.path(), "diff out out"), 4).contains("only a lower bound"));
+
     let suggestion = text.split("try --duration ").nth(1).and_then(|rest| rest.split(' ').next());
     let (text, ratio) = run(&format!("--duration {}", suggestion.expect("a hint")), 0);
     assert!(ratio.is_some(), "{text}");
@@ -164,4 +165,12 @@ fn the_first_write_of_a_warm_cluster_finds_a_tree() {
         let sent = 5.0 * number(&measure(dir.path(), &line)[0]["metrics"]["bandwidth-cluster"]);
         assert!((1.0..1.3).contains(&(sent / (29.0 * 50_000.0))), "{backend}: {sent} B");
     }
+}
+
+#[test]
+fn a_crash_that_outlives_all_of_its_observers_passes_no_gate() {
+    let restarts = (2..5).map(|node| format!("2{node},{node},crash;2{node}.1,{node},join;"));
+    let dir = with_trace(&format!("1,0,crash;21,1,crash;{}", String::from_iter(restarts)));
+    let line = "run --on sim --trace trace --rate 0 --duration 90s --threshold detection-max<20s";
+    normalized_stdout(&mut command(dir.path(), line), 1);
 }

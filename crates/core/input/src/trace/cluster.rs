@@ -102,9 +102,7 @@ impl TracedCluster {
                         "add a crash or leave first",
                     ));
                 }
-                (Some(_), false) => {
-                    return Err(BadRow::new(format!("node {name:?} is down"), "add a join first"));
-                }
+                (Some(_), false) => return Err(BadRow::node_is_down(name)),
                 (Some(MembershipChange::Leave), true) => {}
                 _ => return Ok(node),
             }

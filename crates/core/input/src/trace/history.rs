@@ -21,10 +21,24 @@ pub(super) struct History {
 
 #[derive(Default)]
 pub(super) struct Node {
+    /// The line of its first event, or of its last leave, after which the name belongs to a new node.
     pub(super) first_line: u64,
-    pub(super) is_up: bool,
+    pub(super) presence: Presence,
     /// The latest value of each key, and its line.
     pub(super) keys: BTreeMap<String, (u64, TraceValue)>,
+}
+
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(super) enum Presence {
+    #[default]
+    Up,
+    Crashed,
+    /// It has left, or has yet to join.
+    Absent,
+    /// It has crashed, but comes back for its keys in the measured phase.
+    Restarting,
+    /// It joins in the measured phase.
+    Joining,
 }
 
 impl History {
@@ -33,26 +47,32 @@ impl History {
         check_limit(self.bytes, BYTES_MAX, "bytes of names and values")?;
         Ok(self.nodes.entry(event.node.clone()).or_insert_with(|| {
             self.bytes += ENTRY_BYTES + event.node.len();
-            Node { first_line: event.line, is_up: !event.is_join(), ..Node::default() }
+            let presence = if event.is_join() { Presence::Absent } else { Presence::Up };
+            Node { first_line: event.line, presence, ..Node::default() }
         }))
     }
 
-    /// Applies an event. A crashed node keeps its keys, because it gets them back from its peers.
-    pub(super) fn fold(&mut self, event: Event) -> Result<(), BadRow> {
+    /// Applies an event, unless it is a write that `is_replayed`. Repeated crashes and joins do no harm here.
+    pub(super) fn fold(&mut self, event: Event, is_replayed: bool) -> Result<(), BadRow> {
         let node = self.mention(&event)?;
         let mut added = 0;
         let mut removed = BTreeMap::new();
         match event.operation {
+            Operation::Write(..) if node.presence != Presence::Up => {
+                return Err(BadRow::node_is_down(&event.node));
+            }
+            Operation::Write(..) if is_replayed => {}
             Operation::Write(key, value) => {
                 removed.extend(node.keys.remove_entry(&key));
                 added = value.as_ref().map_or(0, |value| size(&key, value));
                 node.keys.extend(value.map(|value| (key, (event.line, value))));
             }
-            Operation::Membership(change) => {
-                node.is_up = change == MembershipChange::Join;
-                if change == MembershipChange::Leave {
-                    removed.append(&mut node.keys);
-                }
+            Operation::Membership(MembershipChange::Join) => node.presence = Presence::Up,
+            Operation::Membership(MembershipChange::Crash) => node.presence = Presence::Crashed,
+            Operation::Membership(MembershipChange::Leave) => {
+                node.presence = Presence::Absent;
+                node.first_line = event.line;
+                removed.append(&mut node.keys);
             }
         }
 
@@ -61,11 +81,36 @@ impl History {
         Ok(())
     }
 
-    /// The nodes that are up, in order of appearance.
-    pub(super) fn into_members(self) -> Vec<(String, Node)> {
-        let mut members: Vec<_> = self.nodes.into_iter().filter(|(_, node)| node.is_up).collect();
+    /// Looks at an event of the measured phase, in which a node that is down can only join.
+    pub(super) fn anticipate(&mut self, event: &Event, has_keys: bool) -> Result<(), BadRow> {
+        let node = self.mention(event)?;
+        node.presence = match node.presence {
+            Presence::Crashed | Presence::Absent if !event.is_join() => {
+                return Err(BadRow::node_is_down(&event.node));
+            }
+            Presence::Crashed if has_keys => Presence::Restarting,
+            Presence::Crashed | Presence::Absent => Presence::Joining,
+            other => other,
+        };
+        Ok(())
+    }
+
+    /// Whether the node that caused an event is among the [`members`](Self::members).
+    pub(super) fn has_member_for(&self, event: &Event) -> bool {
+        self.nodes.get(&event.node).is_some_and(|node| node.is_member() && node.first_line <= event.line)
+    }
+
+    /// The nodes that the cluster starts with, in order of appearance.
+    pub(super) fn members(&mut self) -> Vec<(&String, &mut Node)> {
+        let mut members: Vec<_> = self.nodes.iter_mut().filter(|(_, node)| node.is_member()).collect();
         members.sort_by_key(|(_, node)| node.first_line);
         members
+    }
+}
+
+impl Node {
+    const fn is_member(&self) -> bool {
+        matches!(self.presence, Presence::Up | Presence::Restarting)
     }
 }
 

@@ -93,7 +93,20 @@ fn what_precedes_a_window_becomes_its_state_and_membership() {
         [(0, 0), (5, 1)]
     );
     assert_eq!(trace.duration().as_secs(), 15);
-    assert!(matches!(window(&rows, [34, 5, 10]), Err(TraceError::EndsEarly(_))));
+    assert!(matches!(window(&rows, [34, 5, 10]), Err(TraceError::NoEvents(0))));
+}
+
+#[test]
+fn keys_survive_a_restart_across_the_start_of_a_window_but_not_a_leave() {
+    let keys = |outage: &str| {
+        let trace = window(&format!("0,a,,x,1;6,a,,y,1;{outage};12,b,,z,1"), [10, 5, 10]);
+        trace.map(|trace| trace.outline.stored.keys).ok()
+    };
+
+    assert_eq!(keys("9,a,crash;11,a,join"), Some(3));
+    assert_eq!(keys("7,a,crash;8,a,crash;9,a,join;9,a,join"), Some(3));
+    assert_eq!(keys("7,a,leave;8,a,join"), Some(1));
+    assert_eq!([keys("7,a,crash;8,a,,x,1"), keys("7,a,crash;11,a,,x,1")], [None; 2]);
 }
 
 #[test]

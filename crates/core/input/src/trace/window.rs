@@ -5,15 +5,16 @@
 //!           start          from           end
 //! ```
 
-use std::time::Duration;
+use std::{mem, ops::Range, time::Duration};
 
-use rumormill_scenario::{TraceOutline, TraceWindow, TraceWrite, WriteSource};
+use rumormill_protocol::settings::DAY;
+use rumormill_scenario::{MembershipChange, TraceOutline, TraceWindow, TraceWrite, WriteSource};
 
 use super::{
     BadRow, Recording, TraceError,
     cluster::TracedCluster,
     event::{Event, Operation},
-    history::History,
+    history::{History, Presence},
     spool::Spool,
 };
 
@@ -22,75 +23,102 @@ pub(super) fn select(
     recording: &Recording,
     window: TraceWindow,
 ) -> Result<(TraceOutline, WriteSource), TraceError> {
-    // Membership events alone are a fault schedule, which keeps its offsets and needs no warm-up.
-    let (origin, warm_up) = if recording.has_writes {
-        (recording.clock.first_offset(), window.warm_up)
-    } else {
-        Default::default()
-    };
-    let last_event_at = recording.clock.latest - origin;
-    if window.from > last_event_at {
-        return Err(TraceError::EndsEarly(last_event_at));
-    }
-
+    let Recording { is_workload, origin, last_event_at, .. } = *recording;
+    let warm_up = if is_workload { window.warm_up } else { Duration::ZERO };
     let from = origin + window.from;
     let start = origin + window.from.saturating_sub(warm_up);
     let end = window.measure.map_or(Duration::MAX, |measure| start + warm_up + measure);
-    let mut cluster = TracedCluster::default();
-    if !window.from.is_zero() {
-        add_members(&mut cluster, fold(recording, start, from)?)?;
+    if window.measure.is_none() && last_event_at >= start + Duration::from_millis(DAY) {
+        return Err(TraceError::TooLong(busiest_minute(recording)));
     }
 
+    let mut history = if from == origin { History::default() } else { fold(recording, start, from..end)? };
+    let mut cluster = TracedCluster::default();
+    add_members(&mut cluster, &mut history)?;
+    let mut crashes = ongoing_outages(&mut history, from);
+
     let mut spool = Spool::new()?;
-    let mut later = History::default();
-    for mut event in (recording.events)() {
-        let line = event.line;
+    for event in (recording.events)() {
         let at = event.at.unwrap_or(origin);
-        let is_live_write =
-            matches!(event.operation, Operation::Write(..)) && cluster.is_up(&event.node).is_some();
+        let is_write = matches!(event.operation, Operation::Write(..));
         if at >= end {
-            later.mention(&event).map_err(at_line(line))?;
-        } else if at >= from || event.at >= Some(start) && is_live_write {
-            event.at = event.at.map(|at| at - start);
-            if let Some(write) = apply(&mut cluster, event, at == origin).map_err(at_line(line))? {
-                spool.push(&write)?;
+            history.mention(&event).map_err(at_line(event.line))?;
+        } else if at >= from || event.at >= Some(start) && is_write && history.has_member_for(&event) {
+            let crashes = if at >= from { mem::take(&mut crashes) } else { Vec::new() };
+            for event in crashes.into_iter().chain([event]) {
+                let line = event.line;
+                let shifted = Event { at: event.at.map(|at| at - start), ..event };
+                if let Some(write) = apply(&mut cluster, shifted, at == origin).map_err(at_line(line))? {
+                    spool.push(&write)?;
+                }
             }
         }
     }
-    add_members(&mut cluster, later)?;
+    add_members(&mut cluster, &mut history)?;
 
     let mut outline = cluster.outline;
-    if recording.has_writes && outline.stored.keys == 0 {
+    if is_workload && outline.stored.keys == 0 {
         return Err(TraceError::EmptyWindow);
     }
     outline.starts_at = start - origin;
-    outline.cut_at = (end <= recording.clock.latest).then(|| end - start);
+    outline.cut_at = (end <= last_event_at).then(|| end - start);
     Ok((outline, spool.finish()?))
 }
 
-/// The state at `start` and the membership at `from`, because nodes can't come or go during a warm-up.
-fn fold(recording: &Recording, start: Duration, from: Duration) -> Result<History, TraceError> {
+/// The state at `start`, and the membership when the measurement begins, because it can't change in a warm-up.
+fn fold(recording: &Recording, start: Duration, measured: Range<Duration>) -> Result<History, TraceError> {
     let mut history = History::default();
-    for event in (recording.events)().take_while(|event| event.at < Some(from)) {
-        let line = event.line;
-        if event.at < Some(start) || matches!(event.operation, Operation::Membership(_)) {
-            history.fold(event).map_err(at_line(line))?;
+    let mut has_events = false;
+    for event in (recording.events)().take_while(|event| event.at < Some(measured.end)) {
+        let Event { line, at, .. } = event;
+        has_events = at >= Some(measured.start);
+        if has_events {
+            history.anticipate(&event, recording.is_workload).map_err(at_line(line))?;
         } else {
-            history.mention(&event).map_err(at_line(line))?;
+            history.fold(event, at >= Some(start)).map_err(at_line(line))?;
         }
     }
-    Ok(history)
+    if has_events { Ok(history) } else { Err(TraceError::NoEvents(busiest_minute(recording))) }
 }
 
-fn add_members(cluster: &mut TracedCluster, history: History) -> Result<(), TraceError> {
-    for (name, node) in history.into_members() {
-        cluster.add_member(&name).map_err(at_line(node.first_line))?;
-        for (key, (line, value)) in node.keys {
+/// The second in which the events of the busiest minute begin. Joins don't count.
+fn busiest_minute(recording: &Recording) -> u64 {
+    let times = (recording.events)().filter(|event| !event.is_join()).filter_map(|event| event.at);
+    // Pairs of a number of events and the second of the first one.
+    let mut busiest = (0, 0);
+    let mut current = (0_u64, 0);
+    for second in times.map(|at| (at - recording.origin).as_secs()) {
+        let is_same_minute = current.0 > 0 && second < current.1 + 60;
+        current = if is_same_minute { (current.0 + 1, current.1) } else { (1, second) };
+        if current.0 > busiest.0 {
+            busiest = current;
+        }
+    }
+    busiest.1
+}
+
+/// Adds the members that the cluster lacks, and moves their keys to it.
+fn add_members(cluster: &mut TracedCluster, history: &mut History) -> Result<(), TraceError> {
+    for (name, node) in history.members() {
+        cluster.add_member(name).map_err(at_line(node.first_line))?;
+        for (key, (line, value)) in mem::take(&mut node.keys) {
             let operation = Operation::Write(key, Some(value));
             cluster.apply(Event { line, at: None, node: name.clone(), operation }).map_err(at_line(line))?;
         }
     }
     Ok(())
+}
+
+/// Only a member can have initial keys, so a node that is in the middle of a restart crashes again at `from`.
+fn ongoing_outages(history: &mut History, from: Duration) -> Vec<Event> {
+    let restarting = history.members().into_iter().filter(|(_, node)| node.presence == Presence::Restarting);
+    let crashes = restarting.map(|(name, node)| Event {
+        line: node.first_line,
+        at: Some(from),
+        node: name.clone(),
+        operation: Operation::Membership(MembershipChange::Crash),
+    });
+    crashes.collect()
 }
 
 /// Event logs often begin by listing the members as joins.

@@ -191,8 +191,11 @@ fn silence(traffic: &Traffic<'_>) -> Option<Anomaly> {
 }
 
 fn mark_traffic_as_lower_bound(run: &mut Run) {
-    let marked = run.metrics.iter().map(|(metric, value)| {
-        (metric, Value { is_lower_bound: value.is_lower_bound || metric.unit == Unit::Rate, ..value })
-    });
-    run.metrics = marked.collect();
+    let last_stage = run.details.stages.last_mut().map(|stage| &mut stage.metrics);
+    for metrics in last_stage.into_iter().chain([&mut run.metrics]) {
+        let marked = metrics.iter().map(|(metric, value)| {
+            (metric, Value { is_lower_bound: value.is_lower_bound || metric.unit == Unit::Rate, ..value })
+        });
+        *metrics = marked.collect();
+    }
 }

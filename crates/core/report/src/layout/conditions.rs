@@ -305,7 +305,7 @@ fn trace(cluster: &Conditions) -> Option<String> {
 
     let idle_seconds = (trace.warm_up_seconds + cluster.measured_seconds - trace.seconds).round();
     if trace.is_cut_short {
-        text += ", cut short by phases.measure";
+        text += ", cut short by the duration";
     } else if trace.writes > 0 && idle_seconds > 0.0 {
         text += &format!(", then idle for {} (phases.measure)", time(idle_seconds));
     }

@@ -64,6 +64,7 @@ pub(super) fn describe(summary: &Summary) -> String {
     let title = answer(summary).unwrap_or(description);
     let rows = summary.checked_rows();
     let losses = errors(&rows, &[&metric::DATA_LOSSES[..], &[metric::UNDETECTED]].concat());
+    let mut traces = rows.iter().filter_map(|row| row.cluster()?.trace);
     let mut values = featured(summary)
         .into_iter()
         .flat_map(|metric| rows.iter().filter_map(move |row| row.metrics.get(metric)));
@@ -75,6 +76,8 @@ pub(super) fn describe(summary: &Summary) -> String {
         format!("{title}, but {} {losses}", if rows.len() > 1 { "with a total of" } else { "ends with" })
     } else if values.any(|value| value.is_lower_bound) {
         format!("{title} (some figures are lower bounds)")
+    } else if traces.any(|trace| trace.starts_empty && trace.warm_up_seconds == 0.0) {
+        format!("{title}, starting from an empty cluster")
     } else {
         title
     }

@@ -65,6 +65,7 @@ fn the_list_of_keys_equals_the_keys_of_a_printed_scenario() {
     builder
         .set_trace(Trace::new("0".repeat(64), crate::TraceOutline::default(), writes))
         .expect("a valid trace");
+    builder.set("workload.trace_from=1s").expect("a duration");
     builder.set("clock=real").expect("a clock");
     builder.set("on=sim").expect("a backend");
     let scenario = builder.finish().expect("a valid scenario");

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use humantime::format_duration;
-use rumormill_protocol::{parse_duration, settings::DAY};
+use rumormill_protocol::parse_duration;
 
 use super::{FROM_KEY, KEY, Trace, TraceWindow};
 use crate::{
@@ -150,12 +150,7 @@ impl Scenario {
         let first_change =
             trace.outline.nodes.iter().filter_map(|node| Some(node.membership.first()?.0)).min();
 
-        let (problem, hint) = if measure > Duration::from_millis(DAY) {
-            (
-                format!("lasts {} (the maximum is one day)", format_duration(measure)),
-                "measure a part of it, as with `--from 1h --duration 10m`",
-            )
-        } else if let Some(at) = first_change.filter(|at| *at < trace.warm_up) {
+        let (problem, hint) = if let Some(at) = first_change.filter(|at| *at < trace.warm_up) {
             (
                 format!("changes the membership at {}, in the warm-up", format_duration(at)),
                 "use `--from` instead of `phases.warm_up`",

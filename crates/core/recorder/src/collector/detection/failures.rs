@@ -2,7 +2,7 @@
 //!
 //! The *observers* of a crash are the nodes that are up when it happens, except those that go down before noticing.
 
-use std::{collections::BTreeMap, ops::Range};
+use std::{collections::BTreeMap, ops::Range, time::Duration};
 
 use rumormill_protocol::{NodeId, NodeSet, Time};
 use rumormill_results::{CensoredHistogram, Histograms, Run, metric};
@@ -191,8 +191,9 @@ impl Failures {
             let all_dead_at = if is_known_to_all { declarations.last() } else { None };
             match all_dead_at {
                 Some(&at) => all_dead.record_observed(at - crash.at),
-                None if observer_count > 0 => all_dead.record_censored(waited),
-                None => {}
+                None if observer_count > 0 || crash.is_missed => all_dead.record_censored(waited),
+                // Every observer went down first, so detection could have taken any time.
+                None => all_dead.record_censored(Duration::ZERO),
             }
         }
 

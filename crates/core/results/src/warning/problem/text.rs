@@ -105,12 +105,12 @@ impl fmt::Display for Problem {
                 percent(*change)),
             Self::DeliveriesAfterPhase { fraction, measured, needed } => write!(out,
                 "On balance, {} of the deliveries were left until after the measured phase, so bandwidth is a \
-                 lower bound. If it ends in a burst, try --duration {} or a quiet last stage. Otherwise, add {} \
-                 to phases.warm_up, or use --from for a trace.",
+                 lower bound. If it ends in a burst, try --duration {} (with stages, add a quiet one instead). \
+                 Otherwise, add {} to phases.warm_up, or use --from for a trace.",
                 percent(*fraction), whole_seconds(*measured + *needed), whole_seconds(*needed)),
             Self::DeliveriesFromWarmUp { fraction } => write!(out,
                 "On balance, {} of the deliveries were left over from the warm-up, so bandwidth is overstated. \
-                 Use a longer --duration, or end the warm-up at a quieter moment.",
+                 Measure more writes, or end the warm-up at a quieter moment.",
                 percent(*fraction)),
             Self::Drift(Drift::State { from_bytes, to_bytes, trace_starts_empty }) => write!(out,
                 "Per-node state {} from {} to {} during the measured phase, so the metrics depend on its \
