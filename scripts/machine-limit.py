@@ -60,10 +60,7 @@ def main():
                 ",.0f",
             )
         )
-    idles = [
-        cache.get(f"idle {IDLE_NODES}, run {run}", idle_with_floor, program, run)
-        for run in runs
-    ]
+    idles = [cache.get(f"idle {IDLE_NODES}, run {run}", idle_with_floor, program, run) for run in runs]
     rows.append(ratios(f"cores used by {IDLE_NODES:,} idle nodes", idles, "cores", "floor", ".2f"))
     if options.largest:
         sizes = {"nodes": largest(cache, "size", program, options.largest)}

@@ -83,13 +83,13 @@ compare() {
     (cd "$scratch" && "$recorder" "$RUMORMILL" compare ${quick:+--nodes 10} >recording.svg)
     mv "$scratch/recording.svg" "$images/demo.svg"
     save_from "$scratch"/runs/*-compare summary.json scenario.toml 'histograms/*.hlog'
-    screenshot "$scratch"/runs/*-compare compare.png 815
+    screenshot "$scratch"/runs/*-compare compare.png 812
 }
 
 partition() {
     run run examples/partition.toml
     save summary.json scenario.toml
-    screenshot "$scratch/run" report.png 1200
+    screenshot "$scratch/run" report.png 1128
 }
 
 # usage: screenshot RESULT IMAGE HEIGHT

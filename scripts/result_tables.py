@@ -229,9 +229,8 @@ def hosts():
     ):
         for reference, row in zip(summary_rows(f"{result}/{backend}"), summary_rows(f"{result}/hosts")):
             label = f"{row['conditions']['nodes']:,} nodes, `{row['variant']}`, vs. {name}"
-            rows.append(
-                versus(label, bandwidth, reference["metrics"]["bandwidth-mean"], row["metrics"]["bandwidth-mean"])
-            )
+            means = [side["metrics"]["bandwidth-mean"] for side in (reference, row)]
+            rows.append(versus(label, bandwidth, *means))
     return table(["Bandwidth per node", "Reference", "Four hosts", "Difference"], rows)
 
 

@@ -40,8 +40,9 @@ OUTAGE_SECONDS = 8
 EXIT_SECONDS_MAX = 10
 NODES_PER_HOST = 6
 # A small cluster that detects failures within seconds.
+# With the tree, latencies are short enough to reveal clock errors and delays.
 SMALL = [
-    "--preset", "idle", "--nodes", str(HOSTS * NODES_PER_HOST),
+    "--preset", "idle", "--sync", "delta-tree", "--nodes", str(HOSTS * NODES_PER_HOST),
     "--set", "node.protocol_period=500ms", "--set", "node.probe_timeout=200ms",
     "--set", "node.suspicion_max_mult=2", "--set", "phases.warm_up=1s",
 ]  # fmt: skip
@@ -603,10 +604,9 @@ def distance(args):
     program = with_other_second_host(
         args, f'{sys.executable} {HERE / "far.py"} {ROUND_TRIP_MS} {args.program} "$@"'
     )
-    options = ["--sync", "delta-tree", "--rate", "20", "--seconds", "6"]
     # On a busy machine, a handshake is sometimes retried after 1 s. A leak would show in every run.
     for _ in range(BOOT_ATTEMPTS):
-        run = Run(args, ["run", *SMALL, *options, *ssh_options(program)])
+        run = Run(args, ["run", *SMALL, "--rate", "20", "--seconds", "6", *ssh_options(program)])
         variant = run.measured()
         if variant["metrics"]["boot"] * 1_000 < ROUND_TRIP_MS / 2:
             break

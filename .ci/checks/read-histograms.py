@@ -47,9 +47,7 @@ def summary_of(run: dict, name: str) -> dict:
     """A distribution's statistics in the unit of its histogram, which is bytes or microseconds."""
     scale = 1 if name == "bandwidth" else 1e6
     metrics = run["metrics"]
-    summary = {
-        key: round(metrics[f"{name}-{key}"] * scale) for key in [*PERCENTILES, "mean"]
-    }
+    summary = {key: round(metrics[f"{name}-{key}"] * scale) for key in [*PERCENTILES, "mean"]}
     return summary | {"count": run["samples"][name]["observed"]}
 
 

@@ -157,9 +157,7 @@ def main() -> None:
 
     browser = Browser()
     try:
-        problems = [
-            p for directory in given.directories for p in check(browser, directory, given)
-        ]
+        problems = [p for directory in given.directories for p in check(browser, directory, given)]
     finally:
         browser.close()
 

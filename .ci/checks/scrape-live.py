@@ -38,8 +38,8 @@ fault = [{{ at = "5s", kind = "crash", nodes = 1 }}]
 
 # The query for each metric of the summary.
 MEDIANS = {
-    "convergence-p50": "histogram_quantile(0.5, last_over_time(rumormill_live_convergence_seconds_bucket[5m]))",
-    "detection-p50": "histogram_quantile(0.5, last_over_time(rumormill_live_detection_seconds_bucket[5m]))",
+    f"{name}-p50": f"histogram_quantile(0.5, last_over_time(rumormill_live_{name}_seconds_bucket[5m]))"
+    for name in ("convergence", "detection")
 }
 WRITE_RATE = "quantile_over_time(0.5, (rumormill_live_offered_writes_per_second > 0)[5m:1s])"
 TOLERANCE = 0.25
