@@ -91,6 +91,7 @@ struct Recording {
     events: Source<Event>,
     /// Whether it has an initial state or any other write.
     is_workload: bool,
+    has_snapshot: bool,
     /// Where time zero is. Membership events alone are a fault schedule, which keeps its offsets.
     origin: Duration,
     last_event_at: Duration,
@@ -126,7 +127,8 @@ fn parse(file: impl Read) -> Result<Recording, TraceError> {
     }
 
     let events = spool.finish()?;
-    let has_state = events().next().ok_or(TraceError::Empty)?.at.is_none();
+    let has_snapshot = events().next().ok_or(TraceError::Empty)?.at.is_none();
     let origin = if has_writes { clock.first_offset() } else { Duration::ZERO };
-    Ok(Recording { events, is_workload: has_state || has_writes, origin, last_event_at: clock.latest })
+    let is_workload = has_snapshot || has_writes;
+    Ok(Recording { events, is_workload, has_snapshot, origin, last_event_at: clock.latest })
 }

@@ -127,7 +127,8 @@ impl Scenario {
     /// How long the workload is assumed to have run before the boot, or `None` if nodes start without a history.
     pub fn assumed_age(&self) -> Option<Duration> {
         let has_history = self.node.capabilities.preloads_write_history && self.cluster.boot == Boot::Warm;
-        has_history.then_some(self.cluster.age)
+        let recorded = self.traced_workload().and_then(|trace| trace.outline.age);
+        has_history.then(|| self.cluster.age.min(recorded.unwrap_or(Duration::MAX)))
     }
 
     /// The total node count, including nodes that join later.

@@ -54,6 +54,8 @@ pub struct Trace {
 pub struct TraceOutline {
     /// How much of the recording was folded into the initial state.
     pub starts_at: Duration,
+    /// How long it took to write the initial state, unless some of it is from a snapshot.
+    pub age: Option<Duration>,
     /// Where this part ends, if the recording goes on.
     pub cut_at: Option<Duration>,
     /// In order of appearance. A name that joins again after a leave is a new node.

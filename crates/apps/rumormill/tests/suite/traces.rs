@@ -174,3 +174,14 @@ fn a_crash_that_outlives_all_of_its_observers_passes_no_gate() {
     let line = "run --on sim --trace trace --rate 0 --duration 90s --threshold detection-max<20s";
     normalized_stdout(&mut command(dir.path(), line), 1);
 }
+
+#[test]
+fn skipping_the_start_of_a_trace_costs_the_same_as_replaying_it() {
+    let rows = (0..2_400).map(|write| format!("{}ms,{},,{},,16;", 50 * write, write % 7, write % 23));
+    let dir = with_trace(&String::from_iter(rows));
+    let [skipped, replayed] = ["--from 90s", "--set phases.warm_up=90s"].map(|option| {
+        let run = &measure(dir.path(), &format!("run --on sim --sync full --trace trace {option}"))[0];
+        number(&run["metrics"]["bandwidth-mean"])
+    });
+    assert!((skipped / replayed - 1.0).abs() < 0.05, "{skipped} B/s instead of {replayed} B/s");
+}

@@ -61,6 +61,7 @@ pub(super) fn select(
         return Err(TraceError::EmptyWindow);
     }
     outline.starts_at = start - origin;
+    outline.age = (!recording.has_snapshot).then_some(outline.starts_at);
     outline.cut_at = (end <= last_event_at).then(|| end - start);
     Ok((outline, spool.finish()?))
 }
