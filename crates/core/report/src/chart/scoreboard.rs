@@ -177,8 +177,7 @@ fn draw_value(
 
     let y = top + BASELINE;
     let end = text_width(&text) * LARGE + 3.0;
-    svg.text(&format!("value{tone}"), Anchor::Start, (0.0, y), &text);
-    svg.text("tick", Anchor::Start, (end, y), &cell.spread);
+    svg.text_with_suffix(&format!("value{tone}"), y, [&text, &cell.spread]);
 
     let right = svg.width();
     if metric.better == Better::Lower && !summary.is_sweep() && summary.is_lowest(entry.row, metric) {

@@ -155,6 +155,13 @@ impl Svg {
         self.put(&format!(r#"<text class="{class}" text-anchor="{anchor}" x="{x}" y="{y}">{text}</text>"#));
     }
 
+    /// Draws a label at the left edge, directly followed by a smaller one.
+    pub(super) fn text_with_suffix(&mut self, class: &str, y: f64, parts: [&str; 2]) {
+        let [text, suffix] = parts.map(escape);
+        let suffix = format!(r#"<tspan class="tick" dx="6" font-weight="normal">{suffix}</tspan>"#);
+        self.put(&format!(r#"<text class="{class}" y="{}">{text}{suffix}</text>"#, px(y)));
+    }
+
     /// Draws vertical grid lines and their labels, skipping labels that would overlap.
     pub(super) fn axis(&mut self, ticks: impl IntoIterator<Item = (f64, String)>, (top, bottom): (f64, f64)) {
         let mut end = f64::NEG_INFINITY;
