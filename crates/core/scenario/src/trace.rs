@@ -72,6 +72,8 @@ pub struct TraceOutline {
     pub peak_writes_per_second: usize,
     /// The number of deletes that aren't replayed because their key doesn't exist.
     pub skipped_deletes: u64,
+    /// The number of keys that are left out because their node is down for the whole window.
+    pub omitted_keys: u64,
     /// The state at its largest.
     pub stored: StoredData,
     /// The size of the largest value.

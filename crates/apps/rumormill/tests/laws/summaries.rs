@@ -111,6 +111,8 @@ fn agrees_with_its_runs(scenario: &Scenario) -> TestCaseResult {
         let status = match metric(row, "bandwidth-mean") {
             _ if !runs.iter().all(is_valid) => "INVALID",
             _ if !scenario.has("thresholds") => "OK",
+            // A lower bound can't prove an upper limit.
+            _ if warnings(row).contains("late-deliveries") => "FAIL",
             Some(..BANDWIDTH_LIMIT) => "PASS",
             _ => "FAIL",
         };
@@ -177,7 +179,9 @@ fn has_fair_ratio(summary: &Value, row: &Value) -> TestCaseResult {
         let mut losses =
             LOSSES.iter().chain(&["rejected-writes", "disappeared"]).filter_map(|name| metric(row, name));
         row["status"] != "INVALID"
-            && !warnings(row).contains("sync-behind")
+            && !["sync-behind", "late-deliveries", "warm-up-deliveries", "dead-data"]
+                .iter()
+                .any(|code| warnings(row).contains(*code))
             && losses.all(|count| count == 0.0)
     };
 

@@ -173,7 +173,7 @@ fn a_load_test_with_a_list_draws_a_curve() {
         items(&summary(&dir.path().join("out"))["load"]).iter().map(|test| number(&test["sustained"])),
     );
     assert!((3.0..5.5).contains(&(rates[1] / rates[0])), "{rates:?}");
-    assert!(plot(dir.path()).contains(">Sustained writes per second<"));
+    assert!(plot(dir.path()).contains(">Sustained rate · writes per second<"));
 }
 
 #[test]

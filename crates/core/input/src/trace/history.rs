@@ -100,6 +100,10 @@ impl History {
         self.nodes.get(&event.node).is_some_and(|node| node.is_member() && node.first_line <= event.line)
     }
 
+    pub(super) fn key_count(&self) -> u64 {
+        self.nodes.values().map(|node| node.keys.len() as u64).sum()
+    }
+
     /// The nodes that the cluster starts with, in order of appearance.
     pub(super) fn members(&mut self) -> Vec<(&String, &mut Node)> {
         let mut members: Vec<_> = self.nodes.iter_mut().filter(|(_, node)| node.is_member()).collect();

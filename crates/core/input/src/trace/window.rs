@@ -60,6 +60,7 @@ pub(super) fn select(
     if is_workload && outline.stored.keys == 0 {
         return Err(TraceError::EmptyWindow);
     }
+    outline.omitted_keys = history.key_count();
     outline.starts_at = start - origin;
     outline.age = (!recording.has_snapshot).then_some(outline.starts_at);
     outline.cut_at = (end <= last_event_at).then(|| end - start);

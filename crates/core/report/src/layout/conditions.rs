@@ -294,6 +294,9 @@ fn trace(cluster: &Conditions) -> Option<String> {
     if trace.skipped_seconds > 0.0 {
         text += &format!(" after skipping {}", age(trace.skipped_seconds));
     }
+    if let Some(keys) = counted(iter::once(trace.omitted_keys), "key", "keys") {
+        text += &format!(", without {keys} of crashed nodes");
+    }
     if trace.starts_empty {
         text += ", starting empty";
     }

@@ -169,6 +169,9 @@ pub struct TraceStats {
     pub skipped_seconds: f64,
     /// The number of deletes that weren't replayed because their key didn't exist.
     pub skipped_deletes: u64,
+    /// The number of keys that were left out because their node was down for the whole window.
+    #[serde(default)]
+    pub omitted_keys: u64,
     /// Whether it has writes, but no initial state.
     pub starts_empty: bool,
     /// How much of it served as the warm-up.
@@ -189,6 +192,7 @@ impl TraceStats {
             warm_up_seconds: trace.warm_up.as_secs_f64(),
             skipped_seconds: outline.starts_at.as_secs_f64(),
             skipped_deletes: outline.skipped_deletes,
+            omitted_keys: outline.omitted_keys,
             starts_empty: trace.starts_empty(),
             is_cut_short: outline.cut_at.is_some() || outline.last_event_at >= Some(trace.warm_up + measured),
         }
