@@ -8,7 +8,7 @@ use std::{
     sync::Arc,
 };
 
-use rumormill_protocol::{Entry, Key, NodeId, View, WarmBoot, is_multi_writer, mix};
+use rumormill_protocol::{Entry, Key, NodeId, StoredState, View, WarmBoot, is_multi_writer, mix};
 use serde::{Deserialize, Serialize};
 
 /// A request for the state of all live nodes.
@@ -25,6 +25,10 @@ pub struct WriterStatus {
     pub is_up: bool,
     /// Whether this writer's keys may have expired by design, which excludes them from all hashes.
     pub may_be_dropped: bool,
+    /// Whether the node was down for good halfway through the measured phase, with its keys still around.
+    pub is_gone: bool,
+    /// How many of its tombstones are typically still spreading, and so count as neither live nor dead.
+    pub recent_deletes: usize,
     /// The counter of this writer's last write, if every node is required to have it.
     pub last_write: Option<u64>,
 }
@@ -38,6 +42,8 @@ pub struct StateReport {
     pub keys: BTreeMap<NodeId, BTreeSet<Key>>,
     /// The [`write_hash`] of each write since the boot that at least one of these nodes has.
     pub writes: BTreeSet<u64>,
+    /// The size of the state at the first node that is up, if it is one of these nodes.
+    pub size: Option<StateSize>,
 }
 
 /// Platform-independent hashes of one node's state.
@@ -52,6 +58,55 @@ pub struct StateHashes {
     pub is_missing_last_write: bool,
 }
 
+/// How much one node stores, in bytes of keys, values and metadata.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StateSize {
+    /// Current values.
+    pub live_bytes: u64,
+    /// Writes to shared keys that another node has overwritten.
+    pub superseded_bytes: u64,
+    /// The keys of nodes that are gone.
+    pub orphaned_bytes: u64,
+    /// Tombstones that have done their job.
+    pub tombstone_bytes: u64,
+}
+
+impl StateSize {
+    /// The typical size of a write's counter and lengths, or of a dot in its causal context.
+    const DOT_BYTES: usize = 4;
+
+    fn new(query: &StateQuery, state: &StoredState<'_>, view: &dyn View) -> Self {
+        let changed: BTreeMap<NodeId, &[Entry]> =
+            state.logs.iter().map(|(writer, log)| (*writer, &log[..])).collect();
+        let mut size = Self::default();
+        for (writer, status) in (0..).map(NodeId).zip(&query.writers) {
+            let log = changed.get(&writer).copied().filter(|log| !(log.is_empty() && status.is_gone));
+            // Keys that have expired since were about as large as at the start.
+            let log = log.or_else(|| Some(state.boot?.log(writer)));
+            let mut tombstones = 0;
+            for Entry { dot, key, value, metadata } in log.unwrap_or_default() {
+                let siblings = if is_multi_writer(key) { view.siblings(key) } else { Vec::new() };
+                tombstones += usize::from(metadata.deletes());
+                if metadata.deletes() && tombstones <= status.recent_deletes {
+                    continue;
+                }
+
+                let total = if !siblings.is_empty() && !siblings.contains(dot) {
+                    &mut size.superseded_bytes
+                } else if status.is_gone && !is_multi_writer(key) {
+                    &mut size.orphaned_bytes
+                } else if metadata.deletes() {
+                    &mut size.tombstone_bytes
+                } else {
+                    &mut size.live_bytes
+                };
+                *total += (key.len() + value.len() + Self::DOT_BYTES * (1 + metadata.context().len())) as u64;
+            }
+        }
+        size
+    }
+}
+
 /// Builds a [`StateReport`], one node at a time.
 ///
 /// Each write is hashed only once, however many nodes store it, and all readers share the warm boot's hashes.
@@ -61,6 +116,7 @@ pub struct StateReader {
     /// Writes that aren't part of a warm boot, indexed by writer.
     writes: Vec<HashedWrites>,
     boots: Vec<HashedBoot>,
+    size: Option<StateSize>,
 }
 
 /// Hashes are summed across writers, so that one writer's warm boot log can be subtracted and replaced.
@@ -102,6 +158,9 @@ impl StateReader {
             return;
         }
         let Some(state) = view.stored_state() else { return };
+        if query.writers.iter().position(|status| status.is_up) == Some(node.index()) {
+            self.size = Some(StateSize::new(query, &state, view));
+        }
 
         self.writes.resize_with(query.writers.len(), HashedWrites::default);
         let mut total = HashSums::default();
@@ -119,7 +178,7 @@ impl StateReader {
 
     /// Returns the report for all nodes read so far.
     pub fn finish(self, query: &StateQuery) -> StateReport {
-        let mut report = StateReport::default();
+        let mut report = StateReport { size: self.size, ..StateReport::default() };
         let compared = query.writers.iter().filter(|status| !status.may_be_dropped);
         let last_writes = compared.filter(|status| status.last_write.is_some()).count();
 
@@ -160,6 +219,7 @@ impl FromIterator<Self> for StateReport {
         for part in parts {
             all.nodes.extend(part.nodes);
             all.writes.extend(part.writes);
+            all.size = all.size.or(part.size);
             for (writer, mut keys) in part.keys {
                 all.keys.entry(writer).or_default().append(&mut keys);
             }

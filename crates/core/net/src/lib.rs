@@ -33,7 +33,9 @@ mod waiting;
 
 pub use action::Action;
 pub use clock_rate::{ClockRate, NodeClock};
-pub use consistency::{StateHashes, StateQuery, StateReader, StateReport, WriterStatus, write_hash};
+pub use consistency::{
+    StateHashes, StateQuery, StateReader, StateReport, StateSize, WriterStatus, write_hash,
+};
 pub use directory::{MAX_ADDRESSES, PeerAddresses};
 pub use frame::{FrameReader, FrameTooLarge, frame};
 pub use lifecycle::{

@@ -70,6 +70,8 @@ pub(crate) struct Evidence {
     pub(crate) is_nondeterministic: bool,
     /// Set if the deliveries in flight differ between the ends of the measured phase.
     pub(crate) edge_effect: Option<Problem>,
+    /// Set if most of what the nodes store is no longer live.
+    pub(crate) dead_data: Option<Problem>,
     /// Set if the state of the nodes grew or shrank.
     pub(crate) state_drift: Option<Drift>,
     /// Set if the bandwidth grew or shrank, and the scenario does not explain it.
@@ -368,7 +370,7 @@ fn check_traffic(verdict: &mut Verdict, run: &Run, evidence: &Evidence) {
         verdict.add(Problem::SyncBehind { fraction });
     }
 
-    if let Some(problem) = &evidence.edge_effect {
+    for problem in evidence.edge_effect.iter().chain(&evidence.dead_data) {
         verdict.add(problem.clone());
     }
 

@@ -67,6 +67,11 @@ pub(crate) fn is_edge_effect(code: &str) -> bool {
     ["late-deliveries", "warm-up-deliveries"].contains(&code)
 }
 
+/// Whether `code` reports dead data, which makes some strategies look more expensive than they have to be.
+pub(crate) fn is_dead_data(code: &str) -> bool {
+    code == "dead-data"
+}
+
 /// Whether `code` reports skipped sync rounds, which make a strategy look cheaper than it is.
 pub fn is_sync_behind(code: &str) -> bool {
     code == Problem::SyncBehind { fraction: 0.0 }.code()

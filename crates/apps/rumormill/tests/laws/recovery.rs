@@ -5,7 +5,7 @@ use proptest::{prelude::*, test_runner::TestCaseResult};
 use crate::{
     accounting::bytes_add_up,
     generator::{ANY, FAULT, NETWORK, NODE, WORKLOAD, scenarios, with_faults},
-    program::{metric, run},
+    program::{Outcome, metric, run},
     runner::check,
     scenario::{Scenario, seconds},
 };
@@ -134,6 +134,19 @@ fn comparing_hashes_ends_with_equal_replicas() {
     });
 }
 
+#[test]
+fn conflicts_stay_exact_while_writers_restart() {
+    let fixed = "cluster.nodes = 8; workload.hot_keys = 2; phases.measure = '16s'; phases.cool_down = '5m'";
+    let restarts =
+        "[{ at = '2s', kind = 'restart', nodes = 5, for = '200ms', every = '4s', repeat_for = '12s' }],
+        [{ at = '2s', kind = 'restart', nodes = 3, over = '9s', for = '4s' }]";
+    let cluster =
+        [("fault", 1.0, restarts), ("node.sync", 1.0, ANY), ("workload.writes_per_second", 1.0, "1, 5")];
+    check("conflicts", 16, scenarios(fixed, &[NETWORK, &cluster]), |scenario| {
+        conflicts_are_exact(&run(scenario)?)
+    });
+}
+
 /// Reduces the keys, and then the values, until the state is quick to simulate and fits a slow link.
 fn limit_state(mut scenario: Scenario) -> Scenario {
     let total =
@@ -159,6 +172,16 @@ fn replicas_are_equal(row: &serde_json::Value) -> TestCaseResult {
     Ok(())
 }
 
+/// Only a restarted writer that overwrites its own write without having recovered it can hide or invent a conflict.
+fn conflicts_are_exact(outcome: &Outcome) -> TestCaseResult {
+    if outcome.result(&outcome.summary()["runs"][0])["details"]["blind_overwrites"] == 0 {
+        for name in ["conflicts-missed", "conflicts-spurious"] {
+            prop_assert_eq!(metric(&outcome.row(), name).unwrap_or(0.0), 0.0, "{}", name);
+        }
+    }
+    Ok(())
+}
+
 fn recovers(scenario: &Scenario) -> TestCaseResult {
     let outcome = run(scenario)?;
     let row = outcome.row();
@@ -171,7 +194,7 @@ fn recovers(scenario: &Scenario) -> TestCaseResult {
     for name in must_be_zero(scenario) {
         prop_assert_eq!(count(name), 0.0, "{}", name);
     }
-    prop_assert!(count("conflicts-spurious") <= (0.001 * count("conflicts")).ceil());
+    conflicts_are_exact(&outcome)?;
 
     let details = outcome.result(&outcome.summary()["runs"][0])["details"].take();
     for name in ["unknown_entries", "undetected_dead_entries", "stale_generation_entries"] {
@@ -209,7 +232,6 @@ fn must_be_zero(scenario: &Scenario) -> impl Iterator<Item = &'static str> {
         && faults.iter().filter_map(|fault| fault.get("for")).any(|duration| seconds(duration) >= 60.0);
     let confirms_suspicions = matches!(scenario.text("node.lifeguard"), None | Some("all" | "suspicion"))
         && scenario.number("node.indirect_probes") != Some(0.0);
-    // A write that is lost in a restart takes its causal context along, which revives the writes it had replaced.
     let restarts = faults.iter().any(|fault| {
         matches!(fault["kind"].as_str(), Some("restart" | "leave")) && fault.get("for").is_some()
     });
@@ -217,7 +239,7 @@ fn must_be_zero(scenario: &Scenario) -> impl Iterator<Item = &'static str> {
 
     let counts = [
         ("undetected", true),
-        ("conflicts-missed", true),
+        ("conflicts-missed", !restarts),
         ("conflicts-spurious", !restarts),
         ("conflicting-decisions", true),
         ("undelivered", !may_expire),

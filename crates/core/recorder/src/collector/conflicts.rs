@@ -29,6 +29,9 @@ pub(crate) struct ConflictsCollector {
     /// Writes that a restarted writer didn't recover before writing again. All nodes drop them.
     disowned_writes: BitSet,
     reported_pairs: BTreeSet<(Dot, Dot)>,
+    /// The index of each writer's last write to each key.
+    last_writes: BTreeMap<(NodeId, Key), usize>,
+    blind_overwrites: u64,
 }
 
 /// A write to a shared key.
@@ -90,6 +93,7 @@ impl Collector for ConflictsCollector {
             run.metrics.set(metric::CONFLICTS_REPORTED, pairs.reported);
             run.metrics.set(metric::CONFLICTS_MISSED, pairs.concurrent - pairs.reported);
             run.metrics.set(metric::CONFLICTS_SPURIOUS, pairs.spurious);
+            run.details.blind_overwrites = self.blind_overwrites;
         }
     }
 }
@@ -104,6 +108,8 @@ impl ConflictsCollector {
             restarted: BTreeSet::new(),
             disowned_writes: BitSet::default(),
             reported_pairs: BTreeSet::new(),
+            last_writes: BTreeMap::new(),
+            blind_overwrites: 0,
         }
     }
 
@@ -137,6 +143,9 @@ impl ConflictsCollector {
     fn record_write(&mut self, at: Time, dot: Dot, key: Key, counts: bool) {
         let number = self.intern(dot);
         let known = &mut self.known_by_node[dot.writer.index()];
+        let previous = self.last_writes.insert((dot.writer, key.clone()), number);
+        self.blind_overwrites += u64::from(previous.is_some_and(|previous| !known.contains(previous)));
+
         self.writes[number] = Some(Write { at, key, dot, counts, seen_writes: known.clone() });
         known.insert(number);
     }

@@ -5,9 +5,9 @@ use std::{
     time::Duration,
 };
 
-use rumormill_net::{StateHashes, StateReport};
+use rumormill_net::{StateHashes, StateReport, StateSize};
 use rumormill_protocol::{Event, NodeId, NodeKind, Time};
-use rumormill_results::{NotChecked, Run, metric};
+use rumormill_results::{NotChecked, Problem, Run, metric};
 
 use crate::{
     collector::{Collector, End, Observation},
@@ -25,6 +25,7 @@ pub(crate) struct ConsistencyCollector {
     result: Option<Result<Damage, NotChecked>>,
     /// The nodes that received a value with a wrong checksum.
     corrupted: BTreeSet<NodeId>,
+    size: Option<StateSize>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -42,7 +43,10 @@ impl Collector for ConsistencyCollector {
             | Observation::Down(_)
             | Observation::FaultBegan(_)
             | Observation::FaultEnded(_) => self.changed_at = self.changed_at.max(Some(at)),
-            Observation::FinalState(report) => self.result = Some(self.validate(at, report, truth)),
+            Observation::FinalState(report) => {
+                self.result = Some(self.validate(at, report, truth));
+                self.size = report.size;
+            }
             Observation::Reported { node, event: Event::Corrupted(_) } => {
                 self.corrupted.insert(*node);
             }
@@ -66,6 +70,20 @@ impl Collector for ConsistencyCollector {
 }
 
 impl ConsistencyCollector {
+    /// Warns if the stored bytes are more than twice the live bytes.
+    pub(crate) fn dead_data(&self) -> Option<Problem> {
+        let StateSize { live_bytes, superseded_bytes, orphaned_bytes, tombstone_bytes } = self.size?;
+        let dead = [
+            (superseded_bytes, "overwritten values of shared keys"),
+            (orphaned_bytes, "the keys of nodes that crashed or left"),
+            (tombstone_bytes, "tombstones"),
+        ];
+
+        let stored_bytes = live_bytes + superseded_bytes + orphaned_bytes + tombstone_bytes;
+        let (_, mostly) = dead.into_iter().max()?;
+        (stored_bytes > 2 * live_bytes).then_some(Problem::DeadData { stored_bytes, live_bytes, mostly })
+    }
+
     fn validate(&self, at: Time, report: &StateReport, truth: &GroundTruth) -> Result<Damage, NotChecked> {
         if let Some(reason) = not_checked_reason(report, truth) {
             return Err(reason);

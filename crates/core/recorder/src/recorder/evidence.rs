@@ -73,6 +73,7 @@ impl Recorder<'_> {
             unsteady_change: outcome.boot.unsteady_change,
             is_nondeterministic: outcome.capabilities.unreported.contains(&UnreportedData::Hashes),
             edge_effect: None,
+            dead_data: self.collectors.consistency.dead_data(),
             state_drift: drift::of_state(traffic, &self.truth, run.metrics.count(metric::WRITES)),
             bandwidth_drift: drift::of_bandwidth(traffic, run.metrics.count(metric::WRITES)),
             handshakes: handshake_cause(traffic, &run.details.transport, run.metrics.count(metric::FAILURES)),

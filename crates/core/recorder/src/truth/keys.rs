@@ -9,6 +9,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
+    time::Duration,
 };
 
 use rumormill_net::{StateQuery, StateReport, WriterStatus};
@@ -20,6 +21,9 @@ use super::{
     spreading::{OwnedKey, SpreadingKeys},
 };
 use crate::InitialState;
+
+/// How long any protocol has to keep a tombstone, so that it reaches every node.
+const SPREADING_TIME: Duration = Duration::from_secs(5);
 
 /// The keys of all writers. Shared keys belong to no writer, and are omitted.
 #[derive(Debug, Default)]
@@ -39,6 +43,8 @@ struct WriterKeys {
     /// When the node last went down.
     stopped_at: Option<Time>,
     has_announced_leave: bool,
+    /// The number of its deletes in the measured phase.
+    deletes: u64,
     ended: Vec<GenerationWrites>,
     current: GenerationWrites,
     /// The protocol may drop the keys of the generations before this one.
@@ -98,6 +104,9 @@ impl ExpectedKeys {
     pub(crate) fn record_write(&mut self, dot: Dot, request: Option<&WriteRequest>, writes: &Writes) {
         let Some(writer) = self.writers.get_mut(dot.writer.index()) else { return };
         writer.record_write(dot.counter);
+        writer.deletes += u64::from(
+            request.is_some_and(|request| request.value_bytes.is_none() && writes.counts(request.at)),
+        );
 
         let Some(request) = request.filter(|request| !is_multi_writer(&request.key)) else { return };
         if request.value_bytes.is_none() {
@@ -220,17 +229,31 @@ impl ExpectedKeys {
 
     /// Builds the query for comparing the nodes' state at `at`.
     pub(crate) fn query(&self, at: Time, truth: &GroundTruth) -> StateQuery {
+        let measured = truth.measured.end - truth.measured.start;
+        let halfway = truth.measured.start + measured / 2;
+
         let mut writers = Vec::new();
         for (node, writer) in (0..).map(NodeId).zip(&self.writers) {
             let is_up = truth.generations.is_up_now(node);
             let last_write = (is_up && writer.current.last > 0).then_some(writer.current.last);
             writers.push(WriterStatus {
                 is_up,
+                is_gone: !is_up && self.is_retained_after_stop(writer, halfway),
+                recent_deletes: (writer.deletes as f64 * SPREADING_TIME.div_duration_f64(measured)).ceil()
+                    as usize,
                 may_be_dropped: self.may_be_dropped(writer, is_up, at),
                 last_write,
             });
         }
         StateQuery { writers }
+    }
+
+    /// Whether a writer stopped before `at`, and its keys are still around then. The declared retention allows
+    /// for a clock that runs twice as fast.
+    fn is_retained_after_stop(&self, writer: &WriterKeys, at: Time) -> bool {
+        let stopped_at = writer.stopped_at.unwrap_or(Time::ZERO);
+        let retention = self.expiry.after_leave.filter(|_| writer.has_announced_leave);
+        stopped_at < at && retention.is_none_or(|retention| at < stopped_at + 2 * retention)
     }
 
     fn may_be_dropped(&self, writer: &WriterKeys, is_up: bool, at: Time) -> bool {

@@ -68,6 +68,8 @@ pub struct Details {
     pub nodes_still_behind: u64,
     /// Live nodes that did not follow a leader at the end, if they elect one.
     pub nodes_without_leader: u64,
+    /// Writes to a shared key, in any phase, whose restarted writer hadn't recovered its previous write to that key.
+    pub blind_overwrites: u64,
     /// Slots that can't be decided, because at least half of the nodes lost their votes.
     pub slots_without_majority: u64,
     /// The time in which false positives were counted, summed over the live nodes.

@@ -10,7 +10,7 @@ use crate::{
     CheapestPassing, Difference, Headline, Histograms, Invocation, Metric, Metrics, Point, Problem,
     RatioMetric, Report, Row, Run, RunEntry, Setup, Status, Summary, Threshold, Verdict, VerdictStatus,
     is_sync_behind, mean, merge_warnings, metric,
-    warning::{SEVERE_ERROR, is_edge_effect},
+    warning::{SEVERE_ERROR, is_dead_data, is_edge_effect},
 };
 
 /// The variants that ratios refer to.
@@ -324,7 +324,11 @@ impl SummaryBuilder {
 
     /// The mean of the per-seed ratios, or `None` if either row's traffic can't be taken at face value.
     fn ratio(&self, metric: RatioMetric, rows: &[Row], numerator: usize, denominator: usize) -> Option<f64> {
-        if !self.is_fit(rows, numerator) || !self.is_fit(rows, denominator) {
+        let mut warnings = rows[numerator].warnings.iter().chain(&rows[denominator].warnings);
+        if !self.is_fit(rows, numerator)
+            || !self.is_fit(rows, denominator)
+            || warnings.any(|code| is_dead_data(code))
+        {
             return None;
         }
 

@@ -71,6 +71,8 @@ pub enum Problem {
     RareFullSyncs { interval: Duration },
     /// The state or the bandwidth grew or shrank during the measured phase.
     Drift(Drift),
+    /// A node stores more than twice its live data, and `mostly` names the largest part of the rest.
+    DeadData { stored_bytes: u64, live_bytes: u64, mostly: &'static str },
     /// The `--values` file has so few distinct values that it distorts the bandwidth. `error` is the
     /// fraction that may be missing.
     RepeatedValues { distinct: u64, needed: u64, error: f64 },
@@ -241,6 +243,7 @@ impl Problem {
             Self::DeliveriesAfterPhase { .. } => "late-deliveries",
             Self::DeliveriesFromWarmUp { .. } => "warm-up-deliveries",
             Self::Drift(_) => "drift",
+            Self::DeadData { .. } => "dead-data",
             Self::RepeatedValues { .. } => "repeated-values",
             Self::SmallTrainingSet { .. } => "small-training-set",
             Self::TooFewKeys { .. } => "too-few-keys",

@@ -41,6 +41,7 @@ fn examples() -> Vec<Problem> {
         UnsteadyTraffic { change: 0.3 },
         RareFullSyncs { interval: Duration::from_secs(600) },
         Drift(crate::Drift::State { from_bytes: 1_000.0, to_bytes: 450.0, trace_starts_empty: None }),
+        DeadData { stored_bytes: 20_000, live_bytes: 1_000, mostly: "overwritten values of shared keys" },
         RepeatedValues { distinct: 50, needed: 1_000, error: 0.2 },
         SmallTrainingSet { training_bytes: 10_240, needed_bytes: 40_960 },
         TooFewKeys { replaced: 120, due: 280 },

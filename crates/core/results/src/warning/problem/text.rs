@@ -126,6 +126,10 @@ impl fmt::Display for Problem {
                 "Bandwidth {} by {} between the two halves of the measured phase, so it depends on the \
                  duration. Increase phases.warm_up, unless the cause is overload or writes at fixed times.",
                 if *change < 0.0 { "shrank" } else { "grew" }, percent(change.abs())),
+            Self::DeadData { stored_bytes, live_bytes, mostly } => write!(out,
+                "Each node stores {}, of which only {} is live. The rest is mostly {mostly}. \
+                 Full-state gossip and joins pay for it too, so the run gets no ratio.",
+                bytes(*stored_bytes as f64), bytes(*live_bytes as f64)),
             Self::RepeatedValues { distinct, needed, error } => write!(out,
                 "The run had too few distinct values ({}), so its bandwidth may be off by {}. \
                  Pass --values at least {} distinct records, unless your real data repeats this often.",
