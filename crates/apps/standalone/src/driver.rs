@@ -180,8 +180,7 @@ impl Driver {
         self.own_bytes_bound += value_bytes;
 
         let bytes_to_free = self.own_bytes_bound.saturating_sub(OWN_VALUE_BYTES_MAX).min(value_bytes);
-        if bytes_to_free > 0 && state::value(&self.node, me, key).is_none_or(|old| old.len() < bytes_to_free)
-        {
+        if bytes_to_free > 0 && self.node.view().value(me, key).is_none_or(|old| old.len() < bytes_to_free) {
             return Err(WriteError::Full);
         }
         Ok(())

@@ -2,6 +2,7 @@
 
 use std::net::SocketAddr;
 
+use rumormill_net::NodeGeneration;
 use rumormill_protocol::{Key, NodeId, RejectReason, Value, is_multi_writer};
 use tokio::{
     sync::{broadcast, mpsc, oneshot, watch},
@@ -119,7 +120,7 @@ impl Node {
     /// Reads a key of any node from the local replica.
     pub async fn get(&self, node: u16, key: &str) -> Result<Option<Value>, Error> {
         let key = Key::from(key);
-        self.call(move |driver| state::value(&driver.node, NodeId(node.into()), &key)).await
+        self.call(move |driver| driver.node.view().value(NodeId(node.into()), &key)).await
     }
 
     /// Returns the whole local replica, sorted by node and then from oldest write to newest.

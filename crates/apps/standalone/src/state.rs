@@ -79,18 +79,12 @@ pub(crate) fn members(node: &QuicNode) -> Vec<Member> {
     ids.filter_map(|id| member(node, id, node.view().status(id))).collect()
 }
 
-pub(crate) fn value(node: &QuicNode, writer: NodeId, key: &str) -> Option<Value> {
-    search_log(node, writer, |log| {
-        log.iter().find(|entry| *entry.key == *key && has_value(entry)).map(|entry| entry.value.clone())
-    })
-}
-
 /// Returns the event for a write, unless it is internal or has been superseded.
 pub(crate) fn change(node: &QuicNode, dot: Dot) -> Option<Event> {
-    let key = search_log(node, dot.writer, |log| {
-        let index = log.binary_search_by_key(&dot, |entry| entry.dot).ok()?;
-        Some(log[index].key.clone()).filter(|key| !key.is_empty())
-    })?;
+    let state = node.view().stored_state()?;
+    let (_, log) = state.logs.iter().find(|(writer, _)| *writer == dot.writer)?;
+    let index = log.binary_search_by_key(&dot, |entry| entry.dot).ok()?;
+    let key = Some(log[index].key.clone()).filter(|key| !key.is_empty())?;
     Some(Event::Changed { node: dot.writer.0.try_into().ok()?, key })
 }
 
@@ -103,12 +97,6 @@ pub(crate) fn entries(node: &QuicNode) -> Vec<KeyValue> {
         }
     }
     entries
-}
-
-fn search_log<T>(node: &QuicNode, writer: NodeId, search: impl FnOnce(&[Entry]) -> Option<T>) -> Option<T> {
-    let state = node.view().stored_state()?;
-    let (_, log) = state.logs.iter().find(|(owner, _)| *owner == writer)?;
-    search(log)
 }
 
 /// Whether an entry is neither a tombstone nor a compaction marker.

@@ -94,18 +94,8 @@ pub fn warm_boot(scenario: &Scenario, contacts: &[Contact]) -> WarmBoot {
     let seed_entries = seeds.iter().flat_map(|seed| warm_entries(scenario, seed.id)).collect();
     let mut boot = WarmBoot::new(seeds.to_vec(), seed_entries);
     boot.is_long_running = scenario.cluster.boot == Boot::Warm;
-    boot.prepares_for_writes =
-        boot.is_long_running && scenario.has_writes() && !warms_up_with_writes(scenario);
+    boot.prepares_for_writes = boot.is_long_running && scenario.has_writes();
     boot
-}
-
-/// Whether the warm-up is sure to have a write, and time for it to spread.
-fn warms_up_with_writes(scenario: &Scenario) -> bool {
-    const SPREAD_TIME: Duration = Duration::from_secs(2);
-    let seconds = scenario.phases.warm_up.as_secs_f64();
-    scenario.traced_workload().is_none()
-        && scenario.phases.warm_up >= SPREAD_TIME
-        && scenario.workload.writes_per_second * seconds >= 1.0
 }
 
 fn join(

@@ -99,7 +99,7 @@ pub struct WarmBoot {
     /// Whether nodes should act as if the cluster had been up for a long time. False for the seed nodes of a
     /// new cluster.
     pub is_long_running: bool,
-    /// Whether nodes should now set up whatever their first write would, because the warm-up won't get that far.
+    /// Whether nodes should now set up whatever their first write would, as a long-running cluster has.
     pub prepares_for_writes: bool,
     /// Each writer's offset into `entries`, indexed by node ID and followed by `entries.len()`.
     starts: Vec<usize>,

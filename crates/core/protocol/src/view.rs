@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Dot, NodeId, StoredState};
+use crate::{Dot, NodeId, StoredState, Value};
 
 /// A node's view of a member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
@@ -59,6 +59,12 @@ pub trait View {
 
     /// The keys and values that this node stores. Defaults to `None`, which results show as "not checked".
     fn stored_state(&self) -> Option<StoredState<'_>> {
+        None
+    }
+
+    /// The value of one of `writer`'s keys. Only a standalone node needs this, so it defaults to `None`.
+    fn value(&self, writer: NodeId, key: &str) -> Option<Value> {
+        let _ = (writer, key);
         None
     }
 

@@ -17,7 +17,7 @@ use std::{sync::Arc, time::Duration};
 
 use rumormill_protocol::{
     Channel, Command, ConnectionEvent, Counter, DecodeError, Dot, MessageCategory, NodeId, Output, Protocol,
-    StartParams, Status, StoredState, Time, View,
+    StartParams, Status, StoredState, Time, Value, View,
 };
 
 use crate::{
@@ -286,6 +286,10 @@ impl View for Node {
         Some(self.replication.replica.store().state().stored_state())
     }
 
+    fn value(&self, writer: NodeId, key: &str) -> Option<Value> {
+        self.replication.replica.store().value(writer, key)
+    }
+
     fn siblings(&self, key: &str) -> Vec<Dot> {
         self.replication.replica.store().current_siblings(key).to_vec()
     }
@@ -333,11 +337,14 @@ impl Node {
         self.quorum.begin(cx);
     }
 
-    /// Finishes handling an input: reports departed members to the election and a healed partition to the sync
-    /// strategy, and floods any updates that are due.
+    /// Finishes handling an input: reports departed members and a healed partition to the other
+    /// subsystems, and floods any updates that are due.
     fn finish(&mut self) {
         while let Some(member) = self.membership.pop_left_or_restarted() {
             self.quorum.forget_leader(&mut self.cx, member);
+            if self.cx.members.status(member) == Status::Left {
+                self.replication.link_changed(&mut self.cx, member, LinkChange::PeerGone);
+            }
         }
 
         if let Some(peer) = self.membership.take_catch_up_peer() {

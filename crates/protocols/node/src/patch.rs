@@ -39,8 +39,19 @@ thread_local! {
     static DECODER: RefCell<DCtx<'static>> = RefCell::new(DCtx::create());
 }
 
-/// Returns the key and content of a patch from `base` to `value`, if that is much smaller than the value.
-pub fn encode(base: &Entry, value: &[u8]) -> Option<(Key, Value)> {
+/// What the patches to one base have cost so far.
+#[derive(Debug, Default)]
+pub struct CostSinceBase {
+    patches: usize,
+    bytes: usize,
+}
+
+/// Returns the key and content of a patch from `base` to `value` and adds it to `cost`, unless the value should
+/// become the new base.
+///
+/// Patches grow as the changes add up. The mean cost per write, counting the base, falls until a patch exceeds
+/// it, so that is the best time to start over.
+pub fn encode(base: &Entry, value: &[u8], cost: &mut CostSinceBase) -> Option<(Key, Value)> {
     if !can_patch(base, value.len()) {
         return None;
     }
@@ -49,9 +60,15 @@ pub fn encode(base: &Entry, value: &[u8]) -> Option<(Key, Value)> {
     put_varint(&mut patch, base.dot.counter);
     patch.extend(compress(value, &base.value)?.strip_prefix(&FRAME_MAGIC)?);
 
-    let whole_bytes_min = GAIN_MIN * patch.len();
-    let pays_off = value.len() >= whole_bytes_min && compress(value, &[])?.len() >= whole_bytes_min;
-    pays_off.then(|| (format!("{}{SUFFIX}", base.key).into(), patch.into()))
+    let bytes_min_for_mean = (patch.len() * (1 + cost.patches)).saturating_sub(cost.bytes);
+    let whole_bytes_min = bytes_min_for_mean.max(GAIN_MIN * patch.len());
+    if value.len() < whole_bytes_min || compress(value, &[])?.len() < whole_bytes_min {
+        return None;
+    }
+
+    cost.patches += 1;
+    cost.bytes += patch.len();
+    Some((format!("{}{SUFFIX}", base.key).into(), patch.into()))
 }
 
 /// Applies an untrusted patch. Returns `None` if it is malformed or has another base.
@@ -154,10 +171,20 @@ mod tests {
             let mut new = old.clone();
             new.splice(at..at + removed, inserted);
 
-            let (_, patch) = encode(&base(7, &old), &new).expect("a small patch");
+            let (_, patch) = encode(&base(7, &old), &new, &mut CostSinceBase::default()).expect("a small patch");
             prop_assert_eq!(decode(&base(7, &old), &patch), Some(new.into()));
             prop_assert_eq!(decode(&base(8, &old), &patch), None);
         }
+    }
+
+    /// With patches of g, 2g, 3g, ... bytes and a base of B bytes, the best cycle has √(2B/g) writes.
+    #[test]
+    fn growing_patches_are_rebased_when_the_mean_cost_is_lowest() {
+        let noise: Vec<u8> = (0..20_000).map(|index| rumormill_protocol::mix(index) as u8).collect();
+        let base = base(7, &noise[..10_000]);
+        let mut cost = CostSinceBase::default();
+        let cycle = (1..).find(|write| encode(&base, &noise[..10_000 + 2 * write], &mut cost).is_none());
+        assert!(matches!(cycle, Some(95..=105)), "{cycle:?}");
     }
 
     #[test]

@@ -17,6 +17,7 @@ mod push;
 mod repair;
 pub(crate) mod store;
 mod strategy;
+mod tombstones;
 
 use std::{borrow::Cow, collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -32,6 +33,7 @@ use self::{
     missing::MissingWrites,
     outbox::Outbox,
     store::{KeyIndex, NodeStore, StatePage, WarmBootState, expires},
+    tombstones::Tombstones,
 };
 pub(crate) use self::{
     batches::shared_digests,
@@ -82,6 +84,7 @@ pub(crate) struct Replica {
     is_periodic: bool,
     store: NodeStore,
     local: LocalWrites,
+    tombstones: Tombstones,
     log: AppliedLog,
     /// The position of each connected peer in the log.
     cursors: PeerMap<Cursor>,
@@ -211,6 +214,9 @@ impl Replication {
             }
         }
 
+        if has_filled && entries.iter().any(|entry| entry.dot.writer == cx.start.me) {
+            self.delete_revived_keys(cx);
+        }
         self.replica.summarize(cx);
         has_filled
     }

@@ -56,6 +56,7 @@ mod sweep;
 mod sweep_options;
 mod sync;
 mod traces;
+mod trouble;
 mod untrusted;
 mod watch;
 mod workloads;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use rand::{RngExt, seq::IndexedRandom};
-use rumormill_protocol::{NodeId, Random, Time};
+use rumormill_protocol::{NodeId, Random, Status, Time};
 
 use super::Members;
 
@@ -97,7 +97,12 @@ impl Reconnect {
         absent.choose(random).copied()
     }
 
-    pub(in crate::membership) const fn is_empty(&self) -> bool {
+    /// Whether no member has told us about one of our seeds, which suggests that we are all new or restarted.
+    pub(crate) fn has_unknown_seed(&self, members: &Members) -> bool {
+        self.seeds.iter().any(|seed| members.status(*seed) == Status::Unknown)
+    }
+
+    pub(crate) const fn is_empty(&self) -> bool {
         self.since.is_empty()
     }
 

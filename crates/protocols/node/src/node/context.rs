@@ -19,7 +19,7 @@ use crate::{
         overlay::{Neighbors, Rings, random_members},
     },
     node::{Divergence, PeerLinks, StallDetector},
-    util::mix2,
+    util::{limits::COUNTER_BITS, mix2},
     wire::{Body, Hello, IdEncoding, Message, StateChecksum, Update},
 };
 
@@ -153,6 +153,11 @@ impl Context {
     /// Whether the node has neighbors, or will have them as soon as it knows a member.
     pub(crate) fn has_neighbors(&self) -> bool {
         self.stage == Stage::Running && self.config.has_persistent_neighbors()
+    }
+
+    /// The counters of this generation's writes are above this.
+    pub(crate) fn counter_floor(&self) -> u64 {
+        u64::from(self.start.generation) << COUNTER_BITS
     }
 
     /// Whether a partition has healed recently.

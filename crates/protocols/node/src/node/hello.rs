@@ -229,9 +229,10 @@ impl Node {
     /// Releases the seeds that have finished sending us writes.
     pub(super) fn release_seeds(&mut self) {
         let seeds = std::mem::take(&mut self.seeds);
-        let (sending, idle): (Vec<_>, Vec<_>) = seeds
-            .into_iter()
-            .partition(|seed| self.replication.replica.catch_up.source(self.cx.now) == Some(*seed));
+        let (sending, idle): (Vec<_>, Vec<_>) = seeds.into_iter().partition(|seed| {
+            self.replication.replica.catch_up.source(self.cx.now) == Some(*seed)
+                || self.replication.strategy.depends_on_seed(&self.cx, *seed)
+        });
         for seed in idle {
             self.cx.output(Output::Close(seed));
         }

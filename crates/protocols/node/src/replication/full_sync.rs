@@ -104,7 +104,9 @@ impl Replication {
         let mut new = Vec::new();
         for log in logs {
             let log = &*reject_expired(cx, from, log);
-            self.replica.fill_gaps(cx, log);
+            if self.replica.fill_gaps(cx, log) && log[0].dot.writer == cx.start.me {
+                self.delete_revived_keys(cx);
+            }
             let version = log.first().map_or(0, |entry| self.replica.store.version(entry.dot.writer));
             new.extend(log.iter().filter(|entry| entry.dot.counter > version).cloned());
         }

@@ -8,8 +8,8 @@ use std::{collections::VecDeque, time::Duration};
 
 use rumormill_protocol::{Dot, Event, Key, RejectReason, Time, Value, is_multi_writer};
 
-use super::{Replication, store::compaction};
-use crate::{node::Context, patch, util::limits::COUNTER_BITS};
+use super::Replication;
+use crate::{node::Context, patch};
 
 /// How long a restarted node holds back new writes while it recovers its earlier ones.
 pub const RECOVERY_TIMEOUT: Duration = Duration::from_secs(10);
@@ -77,7 +77,7 @@ impl Replication {
         if self.replica.local.recovery_until.is_some_and(|until| until > cx.now) {
             self.replica.local.needs_compaction = true;
         } else {
-            self.compact(cx);
+            self.compact_all_generations(cx, cx.counter_floor());
         }
     }
 
@@ -92,7 +92,7 @@ impl Replication {
     pub(crate) fn end_recovery(&mut self, cx: &mut Context) {
         if self.replica.local.recovery_until.take().is_some() {
             if std::mem::take(&mut self.replica.local.needs_compaction) {
-                self.compact(cx);
+                self.compact_all_generations(cx, cx.counter_floor());
             }
             for write in std::mem::take(&mut self.replica.local.waiting) {
                 self.write_now(cx, write);
@@ -104,8 +104,7 @@ impl Replication {
         let LocalWrite { request_id, key, value } = write;
         let rejected = |rejection| Event::Rejected { request_id, rejection };
         let me = cx.start.me;
-        let generation = cx.start.generation;
-        let floor = u64::from(generation) << COUNTER_BITS;
+        let floor = cx.counter_floor();
 
         if let Some(rejection) = RejectReason::check(&key, value.as_deref().unwrap_or_default()) {
             return cx.emit(rejected(rejection));
@@ -118,6 +117,7 @@ impl Replication {
         }
 
         let deletes = value.is_none();
+        self.note_inheritance(cx, &key, deletes);
         let entry = match value {
             Some(value) if cx.config.patches => self.replica.store.write_or_patch(me, floor, key, value),
             Some(value) => self.replica.store.write(me, floor, key, value),
@@ -127,17 +127,8 @@ impl Replication {
 
         cx.emit(Event::Wrote { request_id, dot: entry.dot });
         self.record_local_write(cx, entry.dot);
-        if deletes && generation == 0 && compaction::is_due(self.replica.store.state().view(me).iter()) {
-            self.compact(cx);
-        }
-    }
-
-    /// Writes a compaction marker that retains this generation's keys. It's internal, so no event is emitted.
-    fn compact(&mut self, cx: &mut Context) {
-        if let Some(entry) =
-            self.replica.store.compact(cx.start.me, u64::from(cx.start.generation) << COUNTER_BITS)
-        {
-            self.record_local_write(cx, entry.dot);
+        if deletes {
+            self.collect_tombstones(cx);
         }
     }
 
@@ -150,7 +141,7 @@ impl Replication {
                 && self.replica.store.state().view(me).iter().all(|entry| entry.key != *key)
     }
 
-    fn record_local_write(&mut self, cx: &mut Context, dot: Dot) {
+    pub(super) fn record_local_write(&mut self, cx: &mut Context, dot: Dot) {
         for (first, second) in
             self.replica.store.resolve_local_write(dot).into_iter().flat_map(|outcome| outcome.conflicts)
         {

@@ -154,6 +154,10 @@ impl MissingWrites {
         self.lateness / (1 << halvings.min(31))
     }
 
+    pub(crate) const fn forget_lateness(&mut self) {
+        self.lateness = Duration::ZERO;
+    }
+
     pub(crate) fn is_congested(&self, now: Time) -> bool {
         self.lateness(now) >= CONGESTED_LATENESS
     }

@@ -178,6 +178,19 @@ impl Replica {
         self.outboxes.get(peer).is_some_and(|outbox| !outbox.window.is_open())
     }
 
+    /// Whether the link to a peer carries less than we offer it.
+    pub(crate) fn is_saturated(&self, peer: NodeId) -> bool {
+        self.outboxes.get(peer).is_some_and(|outbox| outbox.window.is_saturated())
+    }
+
+    /// Whether the peer's own uplink was saturated at its last flow ack. Requests another one for next time.
+    pub(crate) fn probe_uplink(&mut self, cx: &mut Context, peer: NodeId) -> bool {
+        let window = &mut self.outbox(peer).window;
+        window.expire_measurement();
+        request_flow_ack(cx, peer, window);
+        window.is_peer_saturated()
+    }
+
     /// Whether a peer's flow ack is overdue.
     pub(crate) fn is_stalled(&self, cx: &Context, peer: NodeId) -> bool {
         self.outboxes.get(peer).is_some_and(|outbox| LATE_FLOW_ACK.start <= outbox.window.lateness(cx.now))

@@ -77,7 +77,7 @@ impl Replication {
         after: &[(NodeId, u64)],
     ) {
         if eager {
-            self.strategy.push_requested(from);
+            self.strategy.push_requested(&self.replica, cx, from);
         }
         self.replica.queue_repairs(cx, from, after, false);
         self.flush(cx);

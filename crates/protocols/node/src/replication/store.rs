@@ -1,7 +1,7 @@
 //! The replicated key-value store, organized as one log per writer that holds its latest write to each key.
 
 mod boot;
-pub(super) mod compaction;
+mod compaction;
 mod journal;
 mod key_index;
 mod page_estimate;
@@ -31,6 +31,7 @@ use crate::{
 
 pub(crate) use self::{
     boot::WarmBootState,
+    compaction::{MAX_LISTED_KEYS, Scope},
     journal::are_equal,
     key_index::{ItemPrefix, KeyIndex},
     page_estimate::PageEstimate,
@@ -41,7 +42,7 @@ pub(crate) use self::{
 pub use self::{state_page::StatePage, version_list::VersionList};
 
 /// Maximum number of keys per writer. Writes to additional keys are ignored.
-const MAX_KEYS: usize = 1 << 16;
+pub(crate) const MAX_KEYS: usize = 1 << 16;
 
 /// With a shared cache, batches up to this size are applied one write at a time, because other nodes are
 /// likely to pass through the same intermediate logs.
@@ -65,6 +66,8 @@ pub(crate) struct NodeStore {
     has_expired_writes: bool,
     /// Whether any patch has arrived. Until then, there is no need to look for superseded ones.
     has_patches: bool,
+    /// For each of our own keys that has a patch.
+    patch_costs: BTreeMap<Key, patch::CostSinceBase>,
     /// The logs that have been replaced since the last [`update_index`](Self::update_index), if there was one.
     /// `None` stands for a writer's log in the warm boot.
     indexed_logs: Option<BTreeMap<NodeId, Option<Arc<WriterLog>>>>,
@@ -88,6 +91,16 @@ impl NodeStore {
     pub(crate) fn value_bytes(&self, writer: NodeId) -> usize {
         let values = self.state.view(writer).iter().filter(|entry| !compaction::is_compaction(entry));
         patch::with_patches(values).map(|(base, patch)| patch::value_bytes(base, patch)).sum()
+    }
+
+    /// Returns the value of one of a writer's keys as a reader sees it.
+    pub(crate) fn value(&self, writer: NodeId, key: &str) -> Option<Value> {
+        let is_internal = key.is_empty() || patch::is_patch(key);
+        let base =
+            self.state.latest(writer, key).filter(|entry| !is_internal && !entry.metadata.deletes())?;
+        let [_, mut later] = self.state.view(writer).split_at(base.dot.counter);
+        let patch = later.rfind(|entry| patch::base_key(&entry.key) == Some(key));
+        Some(patch.and_then(|patch| patch::decode(base, &patch.value)).unwrap_or_else(|| base.value.clone()))
     }
 
     /// Applies one writer's writes in counter order, and returns whether each was new.
@@ -150,22 +163,18 @@ impl NodeStore {
         let before = self.version(writer);
         let mut log = LogBuilder::new(self.state.view(writer), writer_entries.len());
         let mut version = before;
-        let mut has_compacted = false;
+        // Compaction scans the whole log, so do it once per message.
+        let last_marker = writer_entries.iter().rfind(|entry| compaction::is_compaction(entry));
 
         for (entry, new) in writer_entries.iter().zip(new) {
-            // Compaction scans the whole log, so allow only one marker per message.
-            let is_marker = compaction::is_compaction(entry);
-            if entry.dot.counter <= version
-                || is_marker && std::mem::replace(&mut has_compacted, true)
-                || !log.replace(&entry.key) && log.len() >= MAX_KEYS
-            {
+            if entry.dot.counter <= version || !log.replace(&entry.key) && log.len() >= MAX_KEYS {
                 continue;
             }
 
-            if is_marker {
-                log.change(|log| log.retain(|earlier| compaction::keeps(entry, earlier)));
-            }
             log.push(self.intern_write(entry));
+            if last_marker.is_some_and(|marker| marker.dot == entry.dot) {
+                log.change(compaction::apply_markers);
+            }
             version = entry.dot.counter;
             *new = true;
         }
@@ -196,13 +205,11 @@ impl NodeStore {
                 by_key.insert(&entry.key, entry);
             }
         }
-        // Don't resurrect keys that were compacted away.
-        if let Some(&marker) = by_key.get(compaction::KEY) {
-            by_key.retain(|_, entry| compaction::keeps(marker, entry));
-        }
 
         let mut log = self.without_old_patches(by_key.into_values().cloned().collect());
         log.sort_unstable_by_key(|entry| entry.dot);
+        // Don't resurrect keys that were compacted away.
+        compaction::apply_markers(&mut log);
         let added: Vec<Dot> =
             log.iter().map(|entry| entry.dot).filter(|dot| skipped.contains_key(dot)).collect();
         if !added.is_empty() {
@@ -260,15 +267,18 @@ impl NodeStore {
         key: Key,
         value: Value,
     ) -> Option<Entry> {
-        let latest = match self.state.changed_log(writer) {
-            Some(log) => log.get(&key),
-            None => self.state.warm_boot_log(writer).iter().find(|entry| entry.key == key),
-        };
+        let latest = self.state.latest(writer, &key);
         // A base from before a restart may have been superseded without our knowledge. Patches count toward
         // the key limit, so leave room for new keys.
         let base = latest.filter(|base| base.dot.counter > floor && self.key_count(writer) < MAX_KEYS / 2);
 
-        let (key, value) = base.and_then(|base| patch::encode(base, &value)).unwrap_or((key, value));
+        let mut cost = self.patch_costs.remove(&key).unwrap_or_default();
+        let patch = base.and_then(|base| patch::encode(base, &value, &mut cost));
+        if patch.is_some() {
+            self.patch_costs.insert(key.clone(), cost);
+        }
+
+        let (key, value) = patch.unwrap_or((key, value));
         self.write(writer, floor, key, value)
     }
 
@@ -283,20 +293,26 @@ impl NodeStore {
         log
     }
 
-    fn key_count(&self, writer: NodeId) -> usize {
+    pub(crate) fn key_count(&self, writer: NodeId) -> usize {
         self.state.changed_log(writer).map_or_else(|| self.state.warm_boot_log(writer).len(), |log| log.len())
     }
 
     /// Like [`write`](Self::write), but writes a tombstone.
     pub(crate) fn delete(&mut self, writer: NodeId, floor: u64, key: Key) -> Option<Entry> {
+        self.patch_costs.remove(&key);
         self.append(writer, floor, key, Arc::from([]), true)
     }
 
-    /// Writes a compaction marker that retains the live keys written above `floor`. Returns `None` if there
-    /// are too many to list.
-    pub(crate) fn compact(&mut self, writer: NodeId, floor: u64) -> Option<Entry> {
-        let value = compaction::value(self.writes_after(writer, floor))?;
-        self.append(writer, floor, Arc::from(compaction::KEY), value, false)
+    /// Writes a compaction marker that lists the entries to keep. Returns `None` if there are too many.
+    pub(crate) fn compact(
+        &mut self,
+        writer: NodeId,
+        floor: u64,
+        scope: Scope,
+        keeps: impl Fn(&Entry) -> bool,
+    ) -> Option<Entry> {
+        let value = compaction::value(self.state.view(writer).iter().filter(|entry| keeps(entry)))?;
+        self.append(writer, floor, scope.key(floor >> COUNTER_BITS), value, false)
     }
 
     fn append(&mut self, writer: NodeId, floor: u64, key: Key, value: Value, deletes: bool) -> Option<Entry> {
@@ -367,11 +383,6 @@ impl NodeStore {
         }
         // Short-lived keys are near the end.
         self.state.view(writer).iter().rev().any(has_value)
-    }
-
-    fn writes_after(&self, writer: NodeId, version: u64) -> &[Entry] {
-        let log = self.log(writer);
-        &log[log.partition_point(|entry| entry.dot.counter <= version)..]
     }
 
     /// Returns the nonempty logs, sorted by writer.

@@ -28,6 +28,11 @@ pub(crate) trait Strategy: Debug + Send {
 
     fn link_changed(&mut self, replica: &mut Replica, cx: &mut Context, peer: NodeId, change: LinkChange) {}
 
+    /// Whether new writes still reach us through this seed, so that its connection must stay open.
+    fn depends_on_seed(&self, cx: &Context, seed: NodeId) -> bool {
+        false
+    }
+
     /// Whether a live member whose Hello has this state hash can skip the digest and get only recent writes.
     fn needs_recent_only(&mut self, cx: &mut Context, their_state: u64) -> bool {
         false
@@ -95,7 +100,7 @@ pub(crate) trait Strategy: Debug + Send {
     }
 
     /// A peer that requests writes also wants future ones pushed.
-    fn push_requested(&mut self, peer: NodeId) {}
+    fn push_requested(&mut self, replica: &Replica, cx: &Context, peer: NodeId) {}
 
     /// The value of a counter that the strategy keeps.
     fn counter(&self, counter: Counter) -> u64 {
@@ -115,7 +120,7 @@ pub(crate) enum SyncTimer {
 pub(crate) enum LinkChange {
     Up,
     Down,
-    /// The neighbor has failed or left, although its connection may still be up.
+    /// A neighbor has failed or a member has left, although its connection may still be up.
     PeerGone,
 }
 

@@ -2,26 +2,29 @@
 //! form a spanning tree, and only announced over the lazy ones. A node requests an announced write that
 //! doesn't arrive, which also repairs the tree, so it receives each value about once.
 
+mod silence;
 mod tree;
+mod uplink;
 mod waves;
 
 use std::time::Duration;
 
+use rand::seq::IndexedRandom;
 use rumormill_protocol::{Channel, ClusterShape, Dot, MessageCategory, NodeId, Time};
 
-use self::{tree::Tree, waves::settle_time};
+use self::{silence::Silence, tree::Tree, uplink::Uplink, waves::settle_time};
 use super::{
     CostEstimate, StrategyDefinition, SyncSetting, first_write_warm_up,
     recent::{RumorWindow, rounds_ago},
 };
 use crate::{
     config::{Config, Peers},
-    node::Context,
+    node::{Context, Subsystem},
     replication::{
         HelloOutcome, LinkChange, PushOutcome, QueueReason, Reconciliation, RepairTimeouts, Replica,
         Strategy, SyncTimer, request_timeout, shared_digests,
     },
-    util::PeerMap,
+    util::{PeerMap, earliest},
     wire::Body,
 };
 
@@ -57,6 +60,10 @@ struct DeltaTree {
     /// The role of every connection that is up.
     roles: PeerMap<LinkRole>,
     recent: RumorWindow,
+    silence: Silence,
+    /// The seed that is our parent until we have neighbors.
+    seed_parent: Option<NodeId>,
+    uplink: Uplink,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -71,19 +78,30 @@ impl Strategy for DeltaTree {
     fn deadline(&self, timer: SyncTimer) -> Option<Time> {
         match timer {
             SyncTimer::Round => None,
-            SyncTimer::Maintenance => self.tree.deadline(),
+            SyncTimer::Maintenance => earliest([self.tree.deadline(), self.silence.deadline]),
         }
     }
 
     fn handle_timeout(&mut self, replica: &mut Replica, cx: &mut Context) {
         self.advance_tree(replica, cx);
+
+        // Announcements would wait for a probe, so exchange them with a neighbor now.
+        if self.silence.poll_overdue(cx.now) && !replica.missing.is_congested(cx.now) {
+            let mut lazy = cx.connected_neighbors();
+            lazy.retain(|peer| self.role(*peer) == LinkRole::Lazy);
+            if let Some(&peer) = lazy.choose(&mut cx.random[Subsystem::Replication]) {
+                cx.send(peer, Channel::Stream, MessageCategory::Announce, Body::SyncRequest);
+                self.send_writes(replica, cx, peer);
+            }
+        }
     }
 
     fn handle_message(&mut self, replica: &mut Replica, cx: &mut Context, from: NodeId, body: &Body) {
         match *body {
             Body::Wave(wave) => self.handle_wave(replica, cx, from, wave),
             Body::Graft => self.handle_graft(replica, cx, from),
-            Body::Prune => self.leave_tree(replica, cx, from),
+            Body::Prune => self.handle_prune(replica, cx, from),
+            Body::SyncRequest => self.send_writes(replica, cx, from),
             _ => {}
         }
     }
@@ -98,8 +116,12 @@ impl Strategy for DeltaTree {
                 self.roles.remove(peer);
                 self.leave_tree(replica, cx, peer);
             }
-            LinkChange::PeerGone => self.replace_parent(replica, cx, peer),
+            LinkChange::PeerGone => self.handle_departure(replica, cx, peer),
         }
+    }
+
+    fn depends_on_seed(&self, cx: &Context, seed: NodeId) -> bool {
+        self.seed_parent == Some(seed) && self.tree.contains(seed) && !cx.neighbors.contains(seed)
     }
 
     /// A live member gets older writes through its own place in the tree.
@@ -161,6 +183,11 @@ impl Strategy for DeltaTree {
     }
 
     fn push_applied(&mut self, replica: &mut Replica, cx: &mut Context, from: NodeId, outcome: PushOutcome) {
+        if !outcome.is_redundant {
+            self.silence.record_push(cx.now, cx.config.gossip_interval, cx.config.protocol_period);
+        }
+        self.shed_children_if_slow(replica, cx);
+
         if outcome.is_redundant && self.tree.try_prune(cx.now, settle_time(cx), from) {
             self.leave_tree(replica, cx, from);
             self.prune(replica, cx, from);
@@ -174,19 +201,23 @@ impl Strategy for DeltaTree {
     /// add to the congestion, so a node waits twice as long as other announced writes have taken.
     fn repair_timeouts(&self, replica: &Replica, cx: &Context) -> RepairTimeouts {
         let backlog = 2 * replica.missing.lateness(cx.now);
-        RepairTimeouts {
-            before_request: tree_crossing_time(cx).max(cx.config.gossip_interval) + backlog,
-            for_response: request_timeout(cx) + backlog,
+        let mut patience = tree_crossing_time(cx).max(cx.config.gossip_interval);
+        if self.silence.has_fired_within(cx.now, patience) {
+            // Much of that time has passed in silence.
+            patience /= 4;
         }
+        RepairTimeouts { before_request: patience + backlog, for_response: request_timeout(cx) + backlog }
     }
 
     fn request_missing(&mut self, replica: &mut Replica, cx: &mut Context) {
         for (peer, writers) in replica.take_due_requests(cx, self.repair_timeouts(replica, cx)) {
             // Graft this peer in place of the link that failed to deliver. Under congestion the writes are
             // probably just late, and another eager link would make things worse.
-            let eager = !replica.missing.is_congested(cx.now);
+            let eager = !replica.missing.is_congested(cx.now)
+                && self.uplink.has_capacity(replica, cx)
+                && !self.tree.has_enough_backups();
             if eager {
-                self.add_backup(peer);
+                self.add_backup(cx, peer);
             }
             replica.send_iwant(cx, peer, eager, writers);
         }
@@ -195,8 +226,10 @@ impl Strategy for DeltaTree {
     /// The remaining writes may still come along the tree, so their requests wait for the timer.
     fn repair_applied(&mut self, _: &mut Replica, _: &mut Context) {}
 
-    fn push_requested(&mut self, peer: NodeId) {
-        self.add_backup(peer);
+    fn push_requested(&mut self, replica: &Replica, cx: &Context, peer: NodeId) {
+        if self.uplink.has_capacity(replica, cx) {
+            self.add_backup(cx, peer);
+        }
     }
 }
 
@@ -220,9 +253,11 @@ impl DeltaTree {
         }
     }
 
-    fn add_backup(&mut self, peer: NodeId) {
+    fn add_backup(&mut self, cx: &Context, peer: NodeId) {
         self.set_role(peer, LinkRole::Eager);
-        self.tree.add_backup(peer);
+        // After a partition, most nodes request writes, and few of those links are needed.
+        let trial = if cx.is_healing() { Duration::ZERO } else { settle_time(cx) };
+        self.tree.add_backup(peer, cx.now + trial);
     }
 
     fn role(&self, peer: NodeId) -> LinkRole {

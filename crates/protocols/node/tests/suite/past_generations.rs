@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use proptest::{collection::vec, prelude::*, sample::Index};
 use rumormill_node::{Body, Config, Node};
 use rumormill_protocol::{Command, Entry, MessageCategory, NodeId, Protocol, Status};
 
@@ -182,4 +183,139 @@ fn a_member_that_returns_in_time_keeps_its_keys_although_they_expire_behind_a_pa
         world.run(seconds(80));
         assert_eq!(holders(world, "k1"), 12);
     });
+}
+
+fn delete(world: &mut World, key: &str) {
+    world.command(WRITER, Command::Delete { request_id: 0, key: key.into() });
+}
+
+fn create_and_delete(world: &mut World, prefix: &str, count: usize) {
+    for key in (0..count).map(|number| format!("{prefix}{number}")) {
+        world.command(WRITER, put(&key));
+        delete(world, &key);
+    }
+}
+
+fn restart(world: &mut World, generation: u32) {
+    world.crash(WRITER);
+    world.restart(WRITER, generation, NodeId(0));
+    world.run(seconds(15));
+}
+
+/// Node 3 misses the deletes of `k1` from generation 0 and of `new` from generation 1.
+#[test]
+fn every_generation_collects_tombstones_without_reviving_keys() {
+    in_each_world(|world| {
+        restart(world, 1);
+        world.command(WRITER, put("new"));
+        world.run(seconds(15));
+        isolate(world, NodeId(3));
+
+        world.command(WRITER, put("k1"));
+        delete(world, "k1");
+        delete(world, "new");
+        for generation in 2..4 {
+            create_and_delete(world, &format!("{generation}-"), 200);
+            world.run(seconds(15));
+            restart(world, generation);
+        }
+
+        world.crash(WRITER);
+        world.heal();
+        world.run(seconds(80));
+        assert_eq!(["k1", "k2", "new"].map(|key| holders(world, key)), [0, 11, 0]);
+        assert!(world.live().all(|node| node.stored_write_count(WRITER) < 20));
+    });
+}
+
+#[test]
+fn a_key_stays_deleted_if_its_old_value_arrives_after_the_tombstone_is_gone() {
+    in_each_world(|world| {
+        isolate(world, WRITER);
+        restart(world, 1);
+        world.command(WRITER, put("k1"));
+        delete(world, "k1");
+        create_and_delete(world, "session", 4_200);
+
+        world.heal();
+        world.run(seconds(80));
+        assert_eq!(["k1", "k2"].map(|key| holders(world, key)), [0, 12]);
+    });
+}
+
+/// Only node 3, which has restarted too, has the delete when its writer crashes.
+#[test]
+fn a_writer_that_has_not_found_its_seeds_keeps_its_tombstones() {
+    in_each_world(|world| {
+        let island = [WRITER, NodeId(3)];
+        let others: Vec<_> = (0..NODES).map(NodeId).filter(|node| !island.contains(node)).collect();
+        world.partition(&island, &others);
+        world.partition(&others, &island);
+        world.crash(NodeId(3));
+        restart(world, 1);
+        world.restart(NodeId(3), 1, WRITER);
+        world.run(seconds(5));
+
+        world.command(WRITER, put("k1"));
+        delete(world, "k1");
+        create_and_delete(world, "session", 70);
+        world.run(seconds(10));
+
+        world.crash(WRITER);
+        world.heal();
+        world.run(seconds(120));
+        assert_eq!(["k1", "k2"].map(|key| holders(world, key)), [0, 11]);
+    });
+}
+
+#[test]
+fn tombstones_for_earlier_generations_are_bounded() {
+    let mut world = World::warm(8, &Config::default());
+    (0..4_200).for_each(|number| world.command(WRITER, put(&number.to_string())));
+    world.run(seconds(15));
+    restart(&mut world, 1);
+
+    (0..4_200).for_each(|number| delete(&mut world, &number.to_string()));
+    world.run(seconds(15));
+    assert_eq!(holders(&world, "k1"), 8);
+    assert!(world.live().all(|node| node.stored_write_count(WRITER) < 200));
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(500))]
+
+    /// The writer may restart while it is cut off, but never with writes that only its side has.
+    #[test]
+    #[ignore = "slow: simulates 500 histories"]
+    fn restarts_deletes_and_partitions_neither_revive_nor_lose_keys(
+        strategy in any::<Index>(),
+        rounds in vec((0..8_u32, any::<bool>(), vec((1..7_usize, 0..5_u8), 1..10)), 1..4),
+    ) {
+        let configs = Vec::from_iter(Config::for_all_strategies());
+        let mut world = World::warm(8, strategy.get(&configs));
+        let mut expected = [false, true, true, true, false, false, false];
+        world.run(seconds(5));
+
+        for (generation, (victim, restarts, steps)) in (1..).zip(rounds) {
+            isolate(&mut world, if victim % 2 == 0 { WRITER } else { NodeId(victim) });
+            if restarts {
+                restart(&mut world, generation);
+            }
+            for (number, (key, action)) in steps.into_iter().enumerate() {
+                match action {
+                    0 | 1 => world.command(WRITER, put(&format!("k{key}"))),
+                    2 | 3 => delete(&mut world, &format!("k{key}")),
+                    _ => create_and_delete(&mut world, &format!("{generation}-{number}-"), 70),
+                }
+                expected[key] = action < 2 || action == 4 && expected[key];
+                world.run(Duration::from_millis(300));
+            }
+
+            world.heal();
+            world.run(seconds(90));
+            for (key, exists) in expected.iter().enumerate() {
+                prop_assert_eq!(holders(&world, &format!("k{key}")), 8 * usize::from(*exists), "k{}", key);
+            }
+        }
+    }
 }

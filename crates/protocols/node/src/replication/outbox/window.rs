@@ -41,7 +41,12 @@ pub(super) struct Window {
     unrequested_bytes: usize,
     /// Outstanding flow ack requests, oldest first.
     requests: VecDeque<Request>,
+    /// Initially set, so that the first request precedes any values and measures the unloaded path.
+    needs_measurement: bool,
     round_trip_min: Duration,
+    /// The queueing delays that the last flow ack revealed, on the way to the peer and back.
+    queued: Duration,
+    queued_back: Duration,
     /// Minimum one-way delay, including the unknown offset between our clock and the peer's.
     one_way_min_us: Option<u32>,
     /// When the window fell below [`SMALL_BYTES`] with no link busy.
@@ -65,7 +70,10 @@ impl Default for Window {
             unacked_bytes: 0,
             unrequested_bytes: 0,
             requests: VecDeque::new(),
+            needs_measurement: true,
             round_trip_min: Duration::MAX,
+            queued: Duration::ZERO,
+            queued_back: Duration::ZERO,
             one_way_min_us: None,
             small_since: None,
         }
@@ -81,6 +89,22 @@ impl Window {
     /// Whether this link has enough in flight to cause queueing on our uplink.
     pub(super) const fn is_busy(&self) -> bool {
         self.unacked_bytes >= SMALL_BYTES
+    }
+
+    /// Whether we offer this link more than it carries. A window takes a while to shrink, so a long queue counts too.
+    pub(super) fn is_saturated(&self) -> bool {
+        let delay_min = if self.is_open() { 2 * QUEUE_DELAY } else { QUEUE_DELAY / 2 };
+        self.queued >= delay_min && !self.requests.is_empty()
+    }
+
+    /// Whether the peer's own uplink had a queue at the last flow ack.
+    pub(super) fn is_peer_saturated(&self) -> bool {
+        self.queued_back >= QUEUE_DELAY / 2
+    }
+
+    /// Makes a flow ack request due, unless one is outstanding.
+    pub(super) fn expire_measurement(&mut self) {
+        self.needs_measurement = self.requests.is_empty();
     }
 
     /// The largest message size that won't unduly delay probes.
@@ -108,9 +132,7 @@ impl Window {
 
     /// Returns whether a flow ack request is due, and if so records it as sent.
     pub(super) fn poll_request(&mut self, now: Time) -> bool {
-        // The first request precedes any values, so it measures the unloaded path.
-        let is_first = self.one_way_min_us.is_none() && self.requests.is_empty();
-        if self.unrequested_bytes < self.flow_ack_bytes() && !is_first {
+        if !std::mem::take(&mut self.needs_measurement) && self.unrequested_bytes < self.flow_ack_bytes() {
             return false;
         }
         let bytes = std::mem::take(&mut self.unrequested_bytes);
@@ -132,6 +154,9 @@ impl Window {
         // Count only the forward delay, or a link to a busy peer would be starved of our uplink. Capping it
         // by the RTT increase bounds the error from clock drift.
         let queued = self.queue_delay(one_way_us).min(round_trip - self.round_trip_min);
+        self.queued = queued;
+        self.queued_back = round_trip - self.round_trip_min - queued;
+
         let forward = self.round_trip_min + queued;
         let growth = (self.round_trip_min + QUEUE_DELAY).div_duration_f64(forward).min(GROWTH_FACTOR_MAX);
         let needed = BASE_BYTES + (request.in_flight_bytes as f64 * growth) as usize;

@@ -5,52 +5,77 @@
 //! earlier entries for all other keys. The marker is replicated like any other write and stays until the next
 //! one replaces it. This needs no clocks, and works however long a node has been offline.
 //!
-//! Multi-writer keys are never compacted, because the values they overwrote are in other writers' logs. A
-//! restarted writer can't be sure that it knows all its keys, so it only compacts if the keys of its earlier
-//! generations have expired.
+//! A restarted writer can't be sure that it knows all of its earlier keys, so its markers normally cover only
+//! their own generation. Multi-writer keys are never compacted, because the values they overwrote are in other
+//! writers' logs.
 
-use rumormill_protocol::{Entry, MAX_VALUE_BYTES, Value, is_multi_writer};
+use std::collections::BTreeMap;
 
+use rumormill_protocol::{Entry, Key, MAX_VALUE_BYTES, Value, is_multi_writer};
+
+use super::generation_of;
 use crate::util::mix_bytes;
 
-/// A writer compacts its log once it has more tombstones than this, not counting shared keys.
-pub(crate) const MAX_DELETES: usize = 64;
-
-/// The key reserved for compaction markers.
-pub(crate) const KEY: &str = "";
+/// Ends the key of a marker for one generation. That would be a patch of a patch, so no user can write or read it.
+const GENERATION_SUFFIX: &str = "\0\0";
 
 /// A short hash of a key.
 type KeyHash = [u8; 4];
 
+/// How many keys fit in a marker.
+pub(crate) const MAX_LISTED_KEYS: usize = MAX_VALUE_BYTES / size_of::<KeyHash>();
+
+/// The writes that a marker applies to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Scope {
+    AllGenerations,
+    OwnGeneration,
+}
+
+impl Scope {
+    /// Each generation's marker has its own key, because it must outlive that generation.
+    pub(super) fn key(self, generation: u64) -> Key {
+        match self {
+            Self::AllGenerations => "".into(),
+            Self::OwnGeneration => format!("{generation}{GENERATION_SUFFIX}").into(),
+        }
+    }
+}
+
 pub(crate) fn is_compaction(entry: &Entry) -> bool {
-    entry.key.is_empty()
+    entry.key.is_empty() || entry.key.ends_with(GENERATION_SUFFIX)
 }
 
-/// Whether a log has too many tombstones.
-pub(crate) fn is_due<'a>(log: impl Iterator<Item = &'a Entry>) -> bool {
-    log.filter(|entry| entry.metadata.deletes() && !is_multi_writer(&entry.key)).count() > MAX_DELETES
-}
-
-/// Builds a marker's value: the sorted hashes of the live keys in `log`.
+/// Builds a marker's value: the sorted hashes of the keys to keep.
 ///
 /// Returns `None` if that exceeds the value size limit. The tombstones then remain, bounded only by the
 /// per-writer key limit.
-pub(crate) fn value(log: &[Entry]) -> Option<Value> {
-    let live = log
-        .iter()
-        .filter(|entry| !entry.metadata.deletes() && !is_multi_writer(&entry.key) && !is_compaction(entry));
-    let mut hashes: Vec<KeyHash> = live.map(|entry| key_hash(&entry.key)).collect();
+pub(super) fn value<'a>(kept: impl Iterator<Item = &'a Entry>) -> Option<Value> {
+    let listed = kept.filter(|entry| !is_multi_writer(&entry.key) && !is_compaction(entry));
+    let mut hashes: Vec<KeyHash> = listed.map(|entry| key_hash(&entry.key)).collect();
     hashes.sort_unstable();
-    let value = hashes.as_flattened();
-    (value.len() <= MAX_VALUE_BYTES).then(|| value.into())
+    (hashes.len() <= MAX_LISTED_KEYS).then(|| hashes.as_flattened().into())
 }
 
-/// Whether `entry` survives a compaction marker from the same writer.
-pub(crate) fn keeps(compaction: &Entry, entry: &Entry) -> bool {
-    if entry.dot.counter >= compaction.dot.counter || is_multi_writer(&entry.key) {
+/// Drops the entries of a log that its markers cover but don't list.
+pub(super) fn apply_markers(log: &mut Vec<Entry>) {
+    let mut by_generation = BTreeMap::new();
+    for marker in log.iter().filter(|entry| is_compaction(entry)) {
+        by_generation.insert((!marker.key.is_empty()).then(|| generation_of(marker.dot)), marker.clone());
+    }
+
+    log.retain(|entry| {
+        let markers = [None, Some(generation_of(entry.dot))].map(|generation| by_generation.get(&generation));
+        markers.into_iter().flatten().all(|marker| keeps(marker, entry))
+    });
+}
+
+fn keeps(marker: &Entry, entry: &Entry) -> bool {
+    // Only a marker for all generations can take the place of another one.
+    if entry.dot >= marker.dot || is_multi_writer(&entry.key) || entry.key.is_empty() {
         return true;
     }
-    let (hashes, _) = compaction.value.as_chunks();
+    let (hashes, _) = marker.value.as_chunks();
     hashes.binary_search(&key_hash(&entry.key)).is_ok()
 }
 

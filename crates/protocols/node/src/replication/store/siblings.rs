@@ -266,7 +266,7 @@ mod tests {
     use rumormill_protocol::Value;
 
     use super::*;
-    use crate::replication::store::NodeStore;
+    use crate::replication::store::{NodeStore, Scope};
 
     const KEY: &str = "@k";
     const WRITERS: u32 = 5;
@@ -312,7 +312,9 @@ mod tests {
         }
 
         fn compact(&mut self, node: usize) {
-            self.stores[node].compact(NodeId(node as u32), 0).expect("within the limits");
+            self.stores[node]
+                .compact(NodeId(node as u32), 0, Scope::AllGenerations, |_| true)
+                .expect("within the limits");
         }
 
         /// Copies up to `limit` of `writer`'s missing writes from one node to another.

@@ -55,6 +55,14 @@ impl Snapshot {
         self.view(dot.writer).get(dot.counter)
     }
 
+    /// Returns a writer's whole value or tombstone for a key.
+    pub(crate) fn latest(&self, writer: NodeId, key: &str) -> Option<&Entry> {
+        match self.changed_log(writer) {
+            Some(log) => log.get(key),
+            None => self.warm_boot_log(writer).iter().find(|entry| *entry.key == *key),
+        }
+    }
+
     /// Like [`log`](Self::log), but never copies.
     #[inline]
     pub(crate) fn view(&self, writer: NodeId) -> LogView<'_> {

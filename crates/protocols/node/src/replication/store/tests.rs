@@ -24,6 +24,10 @@ fn all(store: &NodeStore) -> Vec<Entry> {
     store.logs().flat_map(|(_, log)| log.to_vec()).collect()
 }
 
+fn has_value(entry: &Entry) -> bool {
+    !entry.metadata.deletes()
+}
+
 fn put(store: &mut NodeStore, writer: u32, key: &str) {
     store.write(NodeId(writer), 0, Arc::from(key), Arc::from([9])).expect("a new write");
 }
@@ -44,11 +48,13 @@ proptest! {
         for (number, (key, has_patch, turn)) in (0_u8..).zip(steps) {
             let write = if has_patch { NodeStore::write_or_patch } else { NodeStore::write };
             write(&mut writer, NodeId(0), 0, key.to_string().into(), (0..200).chain([number]).collect());
-            let missing = writer.writes_after(NodeId(0), reader.version(NodeId(0)));
+            let log = writer.log(NodeId(0));
+            let missing = &log[log.partition_point(|entry| entry.dot.counter <= reader.version(NodeId(0)))..];
             reader.apply(&missing[..usize::from(turn == 0)]);
 
             for entry in reader.state().stored_state().logs[0].1.iter() {
                 prop_assert!(seen.insert(entry.key.clone(), entry.dot) <= Some(entry.dot));
+                prop_assert_eq!(reader.value(NodeId(0), &entry.key), Some(entry.value.clone()));
             }
         }
 
@@ -149,7 +155,7 @@ proptest! {
         for (key, kind, receives) in steps {
             let key = Arc::from(["a", "b", "c", "d", "e"][key]);
             let write = match kind {
-                0 => source.compact(writer, 0),
+                0 => source.compact(writer, 0, Scope::AllGenerations, has_value),
                 1 | 2 => source.delete(writer, 0, key),
                 _ => source.write(writer, 0, key, Arc::from([kind])),
             };
@@ -226,7 +232,7 @@ proptest! {
         for (writer, key, kind) in steps {
             match kind {
                 0 => store.expire(NodeId(writer), 0),
-                1 => drop(store.compact(NodeId(writer), 0)),
+                1 => drop(store.compact(NodeId(writer), 0, Scope::AllGenerations, has_value)),
                 2 => drop(store.delete(NodeId(writer), 0, key.into())),
                 3 => drop(store.update_index(&mut index)),
                 _ => put(&mut store, writer, &key),

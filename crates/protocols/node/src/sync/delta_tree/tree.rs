@@ -13,23 +13,23 @@ use crate::{
 };
 
 /// Minimum interval between scheduled waves. Each costs one small message per link.
-const WAVE_INTERVAL: Duration = Duration::from_secs(30);
+const WAVE_INTERVAL: Duration = Duration::from_secs(20);
 /// Minimum number of writes between scheduled waves.
 const WRITES_PER_WAVE: u64 = 64;
+
+/// Writes in flight cross both the old tree and the new one, so a scheduled wave waits for a pause of this length.
+const LULL: Duration = Duration::from_secs(3);
+const LULL_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Wave interval under congestion, when a rebuild would deliver values twice: once from the old tree's
 /// backlogs, and once on request in the new tree.
 const CONGESTED_WAVE_INTERVAL: Duration = Duration::from_secs(120);
 
-/// The member with the lowest ID starts each wave. Every fallback candidate waits this much longer than the
-/// one before it.
-const ROOT_STAGGER: Duration = Duration::from_secs(1);
-
 /// A node with no parent starts its own wave once the last one is this old.
 const ORPHAN_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Number of members, lowest IDs first, that may start a scheduled wave.
-pub(crate) const ROOT_CANDIDATES: usize = 8;
+/// A node whose distance has grown this often in one wave is probably in a cycle with no way to the root.
+const DETOURS_MAX: u8 = 4;
 
 impl Wave {
     const fn is_same(&self, other: &Self) -> bool {
@@ -69,12 +69,15 @@ pub(crate) struct Tree {
     distances: PeerMap<u32>,
     /// When the previous tree's links become lazy. Until then, they deliver the writes still in flight.
     settles_at: Option<Time>,
-    /// Time of the last wave, or of the first write if there was none. `writes` is the log length at that
-    /// wave.
-    since: Option<Time>,
+    /// The time of the last wave, and the log length then.
+    since: Time,
     writes: u64,
-    /// Whether our replacement parent could be one of our own descendants.
-    may_have_cycle: bool,
+    /// When to start our own wave.
+    wave_at: Option<Time>,
+    /// If that wave is waiting for a lull, when it gives up.
+    lull_deadline: Option<Time>,
+    /// How often a new parent has increased our distance.
+    detours: u8,
     /// Pruning is suspended until this time.
     next_prune_at: Option<Time>,
 }
@@ -85,28 +88,41 @@ impl Tree {
         self.wave
     }
 
-    /// Whether the root candidate at `rank` should start a wave, given the current log length `writes`. The
-    /// first call starts the timer.
-    pub(crate) fn poll_wave_due(&mut self, now: Time, writes: u64, rank: usize, is_congested: bool) -> bool {
-        let since = *self.since.get_or_insert(now);
-        if self.next.is_some() {
-            return false;
-        }
-        if self.wave.is_none() {
-            return now >= since + ROOT_STAGGER * rank as u32;
-        }
+    /// Whether the tree is missing or old enough to rebuild, given the current log length `writes`.
+    pub(crate) fn is_outdated(&self, now: Time, writes: u64, is_congested: impl Fn() -> bool) -> bool {
+        let age = now.since(self.since);
+        let is_old = age >= WAVE_INTERVAL
+            && writes.saturating_sub(self.writes) >= WRITES_PER_WAVE
+            && (age >= CONGESTED_WAVE_INTERVAL || self.lull_deadline.is_some() || !is_congested());
+        self.next.is_none() && (self.wave.is_none() || is_old)
+    }
 
-        // A wave overtakes the write that triggered it, so other nodes recorded one write fewer.
-        let enough = writes.saturating_sub(self.writes) >= WRITES_PER_WAVE + 2 * rank as u64;
-        let interval = if is_congested { CONGESTED_WAVE_INTERVAL } else { WAVE_INTERVAL };
-        enough && now >= since + interval + ROOT_STAGGER * rank as u32
+    /// Plans to start a wave by `at`, unless another one arrives first.
+    pub(crate) fn plan_wave(&mut self, at: Time) {
+        self.wave_at = earliest([self.wave_at, Some(at)]);
+        self.lull_deadline = None;
+    }
+
+    /// Plans a wave for `delay` after the next lull. Each further call, one per write, restarts the wait.
+    pub(crate) fn plan_wave_after_lull(&mut self, now: Time, delay: Duration) {
+        if self.wave.is_none() {
+            self.plan_wave(now + delay);
+        } else if self.wave_at.is_none() || self.lull_deadline.is_some() {
+            let deadline = *self.lull_deadline.get_or_insert(now + LULL_TIMEOUT);
+            self.wave_at = Some(deadline.min(now + LULL) + delay);
+        }
+    }
+
+    /// Returns `true` once, when the planned wave is due.
+    pub(crate) fn poll_wave_due(&mut self, now: Time) -> bool {
+        self.wave_at.take_if(|at| *at <= now).is_some() && self.next.is_none()
     }
 
     /// Whether we have been cut off from the root, or possibly in a cycle, long enough to start our own wave.
     pub(crate) fn needs_wave(&self, now: Time) -> bool {
-        (self.is_orphan() || self.may_have_cycle)
+        (self.is_orphan() || self.detours == DETOURS_MAX)
             && self.next.is_none()
-            && self.since.is_some_and(|since| now >= since + ORPHAN_TIMEOUT)
+            && now >= self.since + ORPHAN_TIMEOUT
     }
 
     /// Starts a new tree rooted at this node. `writes` is the current log length.
@@ -187,15 +203,15 @@ impl Tree {
             wave: Some(wave),
             parent,
             settles_at: Some(now + settle_time),
-            since: Some(now),
+            since: now,
             writes,
             ..Self::default()
         };
     }
 
-    /// The next time for [`Self::poll_parent`] or [`Self::poll_settled`].
+    /// The next time at which one of the `poll` methods has news.
     pub(crate) fn deadline(&self) -> Option<Time> {
-        earliest([self.settles_at, self.next.as_ref().map(|next| next.due_at)])
+        earliest([self.wave_at, self.settles_at, self.next.as_ref().map(|next| next.due_at)])
     }
 
     /// Whether `peer` has sent us the current wave, and so has joined the tree. Children send a graft
@@ -238,10 +254,11 @@ impl Tree {
         }
     }
 
-    /// Adds an eager link to bypass a broken one.
-    pub(crate) fn add_backup(&mut self, peer: NodeId) {
+    /// Adds an eager link to bypass a broken one. Its first batch is mostly duplicates, so pruning pauses.
+    pub(crate) fn add_backup(&mut self, peer: NodeId, next_prune_at: Time) {
         if !self.contains(peer) {
             self.backups.push(peer);
+            self.next_prune_at = Some(next_prune_at);
         }
     }
 
@@ -257,6 +274,11 @@ impl Tree {
         }
         self.next_prune_at = Some(now + settle_time);
         true
+    }
+
+    /// Gives up looking for a way to the root, so that the next write starts a wave.
+    pub(crate) const fn lose_root(&mut self) {
+        self.detours = DETOURS_MAX;
     }
 
     /// Forgets the parent if it is this peer. Returns whether it was.
@@ -285,17 +307,50 @@ impl Tree {
         self.parent.is_none() && self.wave.is_some_and(|wave| wave.distance > 0)
     }
 
-    /// Picks the eligible peer closest to the root as the new parent, excluding our children.
-    pub(crate) fn choose_parent(&mut self, is_eligible: impl Fn(NodeId) -> bool) -> Option<NodeId> {
-        let children = &self.children;
-        let others = self.distances.iter().filter(|(peer, _)| !children.contains(peer) && is_eligible(*peer));
-        let nearest = others.min_by_key(|(peer, distance)| (**distance, *peer));
-        self.parent = nearest.map(|(peer, _)| peer);
+    /// The eligible peer closest to the root, excluding our children, and its distance. The parent wins a tie.
+    pub(crate) fn nearest(&self, is_eligible: impl Fn(NodeId) -> bool) -> Option<(NodeId, u32)> {
+        let others =
+            self.distances.iter().filter(|(peer, _)| !self.children.contains(peer) && is_eligible(*peer));
+        let nearest = others.min_by_key(|(peer, distance)| (**distance, self.parent != Some(*peer), *peer));
+        nearest.map(|(peer, distance)| (peer, *distance))
+    }
 
-        let grandchildren = self.wave.map_or(0, |wave| wave.distance.saturating_add(2));
-        self.may_have_cycle = nearest.is_some_and(|(_, distance)| *distance >= grandchildren);
-        self.backups.retain(|backup| Some(*backup) != self.parent);
+    pub(crate) const fn parent(&self) -> Option<NodeId> {
         self.parent
+    }
+
+    /// Our parent, children and backups, in that order.
+    pub(crate) fn links(&self) -> impl Iterator<Item = NodeId> {
+        self.parent.iter().chain(&self.children).chain(&self.backups).copied()
+    }
+
+    /// One backup bypasses a broken link, and a second covers for the first.
+    pub(crate) fn has_enough_backups(&self) -> bool {
+        self.backups.len() >= 2
+    }
+
+    /// Makes a peer the last choice for a parent.
+    pub(crate) fn avoid(&mut self, peer: NodeId) {
+        self.distances.insert(peer, u32::MAX);
+    }
+
+    /// Whether we have no parent, or one that is no longer closer to the root, and so may be our descendant.
+    pub(crate) fn needs_parent(&self) -> bool {
+        let theirs = self.parent.and_then(|parent| self.distances.get(parent));
+        let is_too_far = theirs.zip(self.wave).is_some_and(|(theirs, mine)| *theirs >= mine.distance);
+        self.is_orphan() || is_too_far && self.detours < DETOURS_MAX
+    }
+
+    /// Sets the parent. Returns whether that increased our distance, which the peers must then learn.
+    pub(crate) fn attach(&mut self, parent: NodeId, its_distance: u32) -> bool {
+        self.parent = Some(parent);
+        self.backups.retain(|backup| *backup != parent);
+
+        let is_detour = |mine: &&mut Wave| mine.distance <= its_distance && self.detours < DETOURS_MAX;
+        let Some(mine) = self.wave.as_mut().filter(is_detour) else { return false };
+        mine.distance = its_distance.saturating_add(1);
+        self.detours += 1;
+        true
     }
 }
 
@@ -369,18 +424,16 @@ mod tests {
         assert!(!tree.is_orphan());
         assert!(tree.lose_parent(NodeId(1)));
         assert!(tree.is_orphan());
-        assert_eq!(tree.choose_parent(|peer| peer != NodeId(4)), Some(NodeId(1)), "3 is a child");
+        assert_eq!(tree.nearest(|peer| peer != NodeId(4)), Some((NodeId(1), 4)), "3 is a child");
         tree.forget(NodeId(1));
-        assert_eq!(tree.choose_parent(|peer| peer != NodeId(4)), Some(NodeId(2)));
-        assert_eq!(tree.choose_parent(|_| false), None);
+        assert_eq!(tree.nearest(|peer| peer != NodeId(4)), Some((NodeId(2), 5)));
+        assert_eq!(tree.nearest(|_| false), None);
     }
 
     #[test]
-    fn next_root_candidate_starts_wave_if_first_does_not() {
+    fn a_tree_is_rebuilt_after_enough_time_and_writes() {
         let mut tree = Tree::default();
-        assert!(tree.poll_wave_due(at(0), 1, 0, false));
-        assert!(!tree.poll_wave_due(at(0), 1, 1, false));
-        assert!(tree.poll_wave_due(at(1000), 1, 1, false));
+        assert!(tree.is_outdated(at(0), 1, || false));
 
         tree.start_wave(at(1000), SETTLE_TIME, 1, NodeId(7));
         assert_eq!(tree.wave(), Some(wave(0, 7, 0)));
@@ -389,15 +442,31 @@ mod tests {
         assert!(tree.poll_settled(at(1250)));
 
         let next = at(1000) + WAVE_INTERVAL;
-        assert!(!tree.poll_wave_due(at(1250), 100, 0, false));
-        assert!(!tree.poll_wave_due(next, WRITES_PER_WAVE, 0, false));
-        assert!(tree.poll_wave_due(next, 1 + WRITES_PER_WAVE, 0, false));
-        assert!(!tree.poll_wave_due(next + ROOT_STAGGER, 2 + WRITES_PER_WAVE, 1, false));
-        assert!(tree.poll_wave_due(next + ROOT_STAGGER, 3 + WRITES_PER_WAVE, 1, false));
-        assert!(!tree.poll_wave_due(next, 1 + WRITES_PER_WAVE, 0, true), "writes are late");
+        assert!(!tree.is_outdated(at(1250), 100, || false));
+        assert!(!tree.is_outdated(next, WRITES_PER_WAVE, || false));
+        assert!(tree.is_outdated(next, 1 + WRITES_PER_WAVE, || false));
+        assert!(!tree.is_outdated(next, 1 + WRITES_PER_WAVE, || true), "writes are late");
+    }
 
-        tree.start_wave(next, SETTLE_TIME, 1 + WRITES_PER_WAVE, NodeId(7));
-        assert_eq!(tree.wave(), Some(wave(1, 7, 0)));
+    #[test]
+    fn another_wave_cancels_a_planned_one() {
+        let mut tree = Tree::default();
+        tree.plan_wave(at(1000));
+        assert!(!tree.poll_wave_due(at(999)));
+        assert!(tree.poll_wave_due(at(1000)));
+
+        tree.plan_wave(at(2000));
+        receive(&mut tree, 5, wave(0, 1, 0));
+        assert!(!tree.poll_wave_due(at(2000)));
+    }
+
+    #[test]
+    fn distances_in_a_cycle_do_not_count_to_infinity() {
+        let mut tree = Tree::default();
+        receive(&mut tree, 5, wave(0, 1, 0));
+        let announced = (1..100).filter(|round| tree.attach(NodeId(5), 3 * round)).count();
+        assert_eq!(announced, usize::from(DETOURS_MAX));
+        assert!(tree.needs_wave(at(5000)));
     }
 
     #[test]
@@ -409,7 +478,8 @@ mod tests {
             receive(tree, peer, wave(0, 9, 1));
             assert!(tree.lose_parent(NodeId(9)));
             tree.forget(NodeId(9));
-            assert_eq!(tree.choose_parent(|_| true), Some(NodeId(peer)));
+            assert!(tree.attach(NodeId(peer), 1));
+            receive(tree, peer, wave(0, 9, 2));
         }
 
         first.adopt(NodeId(1), NodeId(2));
@@ -424,7 +494,7 @@ mod tests {
     fn redundant_links_are_pruned_one_at_a_time() {
         let mut tree = Tree::default();
         receive(&mut tree, 5, wave(0, 1, 0));
-        tree.add_backup(NodeId(6));
+        tree.add_backup(NodeId(6), at(0));
         assert!(!tree.try_prune(at(100), SETTLE_TIME, NodeId(6)), "the previous tree is still in use");
         assert!(tree.poll_settled(at(250)));
         assert!(!tree.try_prune(at(250), SETTLE_TIME, NodeId(5)), "this is the parent");

@@ -5,9 +5,9 @@
 use std::time::Duration;
 
 use rand::seq::SliceRandom;
-use rumormill_protocol::{Channel, MessageCategory, NodeId, Time};
+use rumormill_protocol::{Channel, MessageCategory, NodeId, Status, Time};
 
-use super::{DeltaTree, LinkRole, tree::ROOT_CANDIDATES, tree_crossing_time};
+use super::{DeltaTree, LinkRole, tree_crossing_time};
 use crate::{
     node::{Context, Stage, Subsystem},
     replication::{Replica, Strategy},
@@ -20,6 +20,12 @@ const SETTLE_TIME_MIN: Duration = Duration::from_millis(250);
 /// How long to wait for a child slot before picking a parent that is full. Allows for queueing under load.
 const OFFER_TIMEOUT: Duration = Duration::from_secs(2);
 
+/// Number of members, lowest IDs first, that may start a scheduled wave.
+const ROOT_CANDIDATES: usize = 8;
+
+/// Every candidate waits this much longer than the one before it.
+const ROOT_STAGGER: Duration = Duration::from_secs(1);
+
 impl DeltaTree {
     /// Starts a wave if there are writes and it is this node's turn.
     pub(super) fn start_wave_if_due(&mut self, replica: &Replica, cx: &mut Context) {
@@ -27,18 +33,19 @@ impl DeltaTree {
             return;
         }
 
-        let me = cx.start.me;
-        let writes = replica.log_end();
-        let is_due = self.tree.poll_wave_due(cx.now, writes, 0, false) && {
-            let is_congested = replica.missing.is_congested(cx.now);
-            let rank = cx.members.iter().take(ROOT_CANDIDATES).position(|member| member == me);
-            rank.is_some_and(|rank| self.tree.poll_wave_due(cx.now, writes, rank, is_congested))
-        };
-
-        if is_due || self.tree.needs_wave(cx.now) {
-            self.tree.start_wave(cx.now, settle_time(cx), writes, me);
-            self.forward_wave(cx, None);
+        if self.tree.is_outdated(cx.now, replica.log_end(), || replica.missing.is_congested(cx.now))
+            && let Some(delay) = root_delay(cx)
+        {
+            self.tree.plan_wave_after_lull(cx.now, delay);
         }
+        if self.tree.poll_wave_due(cx.now) || self.tree.needs_wave(cx.now) {
+            self.start_wave(replica, cx);
+        }
+    }
+
+    fn start_wave(&mut self, replica: &Replica, cx: &mut Context) {
+        self.tree.start_wave(cx.now, settle_time(cx), replica.log_end(), cx.start.me);
+        self.forward_wave(cx, None);
     }
 
     /// Handles a wave. The first peer to offer us a child slot becomes our parent.
@@ -53,7 +60,14 @@ impl DeltaTree {
             return;
         }
 
-        let has_declined = self.tree.receive(cx.now, OFFER_TIMEOUT + tree_crossing_time(cx), from, theirs);
+        // A joining node knows only its seeds, so there is no better offer to wait for.
+        let mut offer_timeout = OFFER_TIMEOUT + tree_crossing_time(cx);
+        if cx.stage == Stage::Joining {
+            offer_timeout = Duration::ZERO;
+            self.seed_parent.get_or_insert(from);
+        }
+
+        let has_declined = self.tree.receive(cx.now, offer_timeout, from, theirs);
         if self.role(from) != LinkRole::Lazy && self.tree.has_joined_wave(from) && !self.tree.contains(from) {
             // The peer was still relying on this link from the previous tree, but now has a new parent.
             self.tree.settle_again(cx.now + settle_time(cx));
@@ -69,14 +83,24 @@ impl DeltaTree {
         }
 
         self.advance_tree(replica, cx);
+
+        let is_alternative =
+            can_be_parent(cx, from) && self.tree.has_joined_wave(from) && !self.tree.contains(from);
+        if is_alternative
+            && let Some(seed) = self.seed_parent.take().filter(|seed| !cx.neighbors.contains(*seed))
+        {
+            self.replace_parent(replica, cx, seed);
+        }
         self.find_parent(replica, cx);
     }
 
-    /// Joins a new wave's tree or, once in-flight writes have drained, retires the old one.
+    /// Joins or starts a new wave or, once in-flight writes have drained, retires the old tree.
     pub(super) fn advance_tree(&mut self, replica: &mut Replica, cx: &mut Context) {
         if let Some(parent) = self.tree.poll_parent(cx.now, settle_time(cx), replica.log_end()) {
             self.graft(replica, cx, parent);
             self.forward_wave(cx, Some(parent));
+        } else if self.tree.poll_wave_due(cx.now) {
+            self.start_wave(replica, cx);
         } else if self.tree.poll_settled(cx.now) {
             self.settle(replica, cx);
         }
@@ -112,7 +136,8 @@ impl DeltaTree {
     /// Builds the wave to send to `peer`, reserving a child slot for it if possible.
     fn wave_for(&mut self, cx: &Context, peer: NodeId) -> Option<Wave> {
         let wave = self.tree.wave()?;
-        Some(Wave { offers_child_slot: self.tree.try_offer(peer, cx.config.children), ..wave })
+        let slots = self.uplink.child_slots(cx);
+        Some(Wave { offers_child_slot: self.tree.try_offer(peer, slots), ..wave })
     }
 
     /// Handles a new connection. If a tree exists, the link starts out lazy and both ends exchange distances.
@@ -139,9 +164,33 @@ impl DeltaTree {
         }
     }
 
-    /// Replaces our parent if it is `peer`, which failed or left, without waiting for the connection to
-    /// close.
-    pub(super) fn replace_parent(&mut self, replica: &mut Replica, cx: &mut Context, peer: NodeId) {
+    /// Handles a prune. If it comes from our parent, it has no capacity for us, so we must not choose it again.
+    pub(super) fn handle_prune(&mut self, replica: &mut Replica, cx: &mut Context, from: NodeId) {
+        if self.tree.parent() == Some(from) {
+            self.tree.avoid(from);
+            replica.missing.forget_lateness();
+        }
+        self.leave_tree(replica, cx, from);
+    }
+
+    /// Closes the hole that a failed or departed member leaves, without waiting for its connection to close.
+    pub(super) fn handle_departure(&mut self, replica: &mut Replica, cx: &mut Context, peer: NodeId) {
+        let was_root = self.tree.wave().is_some_and(|wave| wave.root == peer);
+        if cx.members.status(peer) == Status::Left {
+            self.leave_tree(replica, cx, peer);
+            if was_root && let Some(delay) = root_delay(cx) {
+                self.tree.plan_wave(cx.now + delay);
+            }
+        } else {
+            self.replace_parent(replica, cx, peer);
+            if was_root && !cx.members.state(peer).is_member() {
+                self.tree.lose_root();
+            }
+        }
+    }
+
+    /// Replaces our parent if it is `peer`.
+    fn replace_parent(&mut self, replica: &mut Replica, cx: &mut Context, peer: NodeId) {
         if !self.tree.lose_parent(peer) {
             return;
         }
@@ -158,15 +207,34 @@ impl DeltaTree {
         replica.announce_backlog(cx, peer);
     }
 
-    /// Grafts onto a neighbor if we have no parent.
+    /// Grafts onto the neighbor closest to the root if we need a parent.
+    ///
+    /// If that neighbor is our descendant, the distances in the cycle grow until one of its nodes has a closer
+    /// neighbor outside, as in distance-vector routing.
     fn find_parent(&mut self, replica: &mut Replica, cx: &mut Context) {
-        if !self.tree.is_orphan() {
+        if !self.tree.needs_parent() {
             return;
         }
-        if let Some(peer) =
-            self.tree.choose_parent(|peer| cx.neighbors.contains(peer) && cx.links.is_up(peer))
+        let old = self.tree.parent();
+        let Some((new, distance)) = self.tree.nearest(|peer| old == Some(peer) || can_be_parent(cx, peer))
+        else {
+            return;
+        };
+
+        if self.tree.attach(new, distance)
+            && let Some(wave) = self.tree.wave()
+            && cx.members.state(wave.root).is_member()
         {
-            self.graft(replica, cx, peer);
+            for peer in cx.links.peers().collect::<Vec<_>>() {
+                cx.send(peer, Channel::Stream, MessageCategory::Announce, Body::Wave(wave));
+            }
+        }
+
+        if old != Some(new) {
+            if let Some(old) = old {
+                self.prune(replica, cx, old);
+            }
+            self.graft(replica, cx, new);
             self.flush(replica, cx);
         }
     }
@@ -203,6 +271,16 @@ impl DeltaTree {
         }
         self.set_role(peer, LinkRole::Eager);
     }
+}
+
+/// How long we leave a wave to the candidates before us, or `None` if we aren't one.
+fn root_delay(cx: &Context) -> Option<Duration> {
+    let rank = cx.members.iter().take(ROOT_CANDIDATES).position(|member| member == cx.start.me)?;
+    Some(ROOT_STAGGER * rank as u32)
+}
+
+fn can_be_parent(cx: &Context, peer: NodeId) -> bool {
+    cx.neighbors.contains(peer) && cx.links.is_up(peer) && cx.members.state(peer).is_member()
 }
 
 fn shuffled_neighbors(cx: &mut Context) -> Vec<NodeId> {

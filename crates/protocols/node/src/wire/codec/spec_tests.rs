@@ -13,7 +13,7 @@ use crate::{
     node::Context,
     patch,
     quorum::{Ballot, Candidacy, ElectionBody, ElectionMessage, Promises, Proposal, ProposalBody, Votes},
-    replication::store::{ItemPrefix, KeyIndex, NodeStore, WarmBootState},
+    replication::store::{ItemPrefix, KeyIndex, NodeStore, Scope, WarmBootState},
     riblt,
     wire::{Body, Branch, Digest, Hello, IdEncoding, Message, Reconcile, StateChecksum, Update, Wave},
 };
@@ -235,7 +235,7 @@ fn spec_vectors_match_the_identities_and_hashes() {
     let with_item = (0..=255).zip(index.symbols(256)).filter(|(_, symbol)| symbol.sum == item);
     assert_eq!(vector("symbols below 256 with the item"), with_item.map(|(at, _)| at).collect::<Vec<u8>>());
 
-    let marker = store.compact(NodeId(1), 0).expect("a compaction marker");
+    let marker = store.compact(NodeId(1), 0, Scope::AllGenerations, |_| true).expect("a compaction marker");
     assert_eq!(vector(r#"key hash of "color""#), marker.value.to_vec());
 }
 

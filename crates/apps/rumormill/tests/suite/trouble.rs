@@ -1,0 +1,75 @@
+//! The broadcast tree stays fast in a troubled cluster, and dead data doesn't inflate a ratio.
+
+use std::fs;
+
+use serde_json::Value;
+
+use crate::support::{codes, command, normalized_stdout, summary};
+
+/// Runs a command on a simulated scenario, and returns its summary.
+fn measure(arguments: &str, scenario: &str) -> Value {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    fs::write(dir.path().join("case.toml"), scenario).expect("writable");
+    let line = format!("{arguments} case.toml --on sim --fidelity message --quiet --out out");
+    normalized_stdout(&mut command(dir.path(), &line), 0);
+    summary(&dir.path().join("out"))
+}
+
+fn metric(sync: &str, scenario: &str, name: &str) -> f64 {
+    let summary = measure(&format!("run --sync {sync} --repetitions 3"), scenario);
+    summary["rows"][0]["metrics"][name].as_f64().expect("a metric")
+}
+
+/// Lazy repair would take at least a gossip interval, which is 200 ms.
+#[test]
+fn joins_and_leaves_do_not_interrupt_the_tree() {
+    let churn = "cluster.nodes = 50\nworkload = { joins_per_second = 1, leaves_per_second = 1 }";
+    let seconds = metric("delta-tree", churn, "convergence-p90");
+    assert!(seconds < 0.1, "{seconds}");
+}
+
+#[test]
+#[ignore = "slow: simulates several rolling restarts"]
+fn the_tree_bypasses_a_crashed_node_within_a_protocol_period() {
+    let restarts = "workload.measured_nodes = 'healthy'\nnetwork.latency = '10ms'\nphases.measure = '60s'
+        fault = [{ at = '0s', kind = 'restart', nodes = 20, over = '60s', for = '10s' }]";
+    let seconds = metric("delta-tree", restarts, "convergence-p99");
+    assert!(seconds < 1.0, "{seconds}");
+}
+
+/// The slow uplinks carry 1.6 copies of each write.
+#[test]
+#[ignore = "slow: simulates saturated links"]
+fn stragglers_delay_the_tree_less_than_periodic_rounds_would() {
+    let stragglers = "workload = { values = 'random', write_bytes = 1000 }\nphases.measure = '60s'
+        network = { latency = '10ms', rate = '100mbit' }\ngroup = [{ nodes = 10, uplink_rate = '150kbit' }]";
+    let [tree, rounds] = ["delta-tree", "delta"].map(|sync| metric(sync, stragglers, "convergence-p99"));
+    assert!(tree < rounds, "{tree} and {rounds}");
+}
+
+#[test]
+fn the_tree_is_not_rebuilt_during_a_burst() {
+    let writes = (0..280).map(|write| format!("{{ at = '{}s', node = {} }},", write / 70 * 40, write % 35));
+    let bursts =
+        format!("cluster.nodes = 35\nphases.measure = '130s'\nwrite = [{}]", String::from_iter(writes));
+    let duplicates = metric("delta-tree", &bursts, "duplicates");
+    assert!(duplicates < 0.05, "{duplicates}");
+}
+
+#[test]
+fn a_ratio_is_withheld_if_most_of_the_state_is_dead() {
+    let register = |writers| {
+        format!(
+            "cluster.keys_per_node = 0\nphases.warm_up = '20s'\nworkload = {{ hot_keys = 1, writes_per_second = 0.2, round_robin = true, writers = {writers} }}"
+        )
+    };
+    let crash = |nodes| format!("fault = [{{ at = '1s', kind = 'crash', nodes = {nodes} }}]");
+
+    for (scenario, is_dead) in
+        [(register(10), true), (register(1), false), (crash(6), true), (crash(4), false)]
+    {
+        let summary = measure("compare --nodes 10 --sync full,delta --repetitions 1", &scenario);
+        assert_eq!(codes(&summary).contains(&"dead-data"), is_dead, "{scenario}");
+        assert_eq!(summary["headline"].is_object(), !is_dead, "{scenario}");
+    }
+}
