@@ -1,9 +1,9 @@
 //! Helpers for splitting digests and writes into messages.
 
-use rumormill_protocol::Entry;
+use rumormill_protocol::{Entry, NodeId};
 
-use super::store::{NodeStore, VersionList};
-use crate::{util::limits::MAX_DIGEST_ENTRIES, wire::Digest};
+use super::store::{NodeStore, VersionList, split_versions};
+use crate::wire::Digest;
 
 /// Approximate encoded size of a write, excluding its key, value and causal context.
 pub(super) const ENTRY_OVERHEAD_BYTES: usize = 24;
@@ -12,33 +12,20 @@ const CONTEXT_DOT_BYTES: usize = 24;
 
 /// Returns the store's digest, split into message-sized parts.
 pub(super) fn digests(store: &NodeStore) -> Vec<Digest> {
-    let versions = store.state().version_vector();
-    let mut parts = Vec::new();
-    let mut first = 0;
-    let mut rest = versions.as_slice();
-
-    loop {
-        let (part, more) = rest.split_at(rest.len().min(MAX_DIGEST_ENTRIES as usize));
-        let end = more.first().map_or(u32::MAX, |(writer, _)| writer.0);
-        parts.push(Digest { first, end, versions: part.to_vec().into() });
-        if more.is_empty() {
-            return parts;
-        }
-
-        first = end;
-        rest = more;
-    }
+    let versions = store.state().version_vector(NodeId(0), NodeId(u32::MAX));
+    let parts = split_versions(&versions);
+    parts
+        .map(|(writers, part)| Digest {
+            first: writers.start.0,
+            end: writers.end.0,
+            versions: part.to_vec().into(),
+        })
+        .collect()
 }
 
-/// Like [`digests`], but shares the in-memory state instead of copying it if a single part is enough.
+/// Like [`digests`], but shares the in-memory state instead of copying it if possible.
 pub(crate) fn shared_digests(store: &NodeStore) -> Vec<Digest> {
-    let state = store.state();
-    let boot = state.boot().map_or(0, |boot| boot.writer_id_limit());
-    // This may overestimate the number of writers, which only costs an unnecessary copy.
-    if boot + state.all_changed_logs().count() > MAX_DIGEST_ENTRIES as usize {
-        return digests(store);
-    }
-    vec![Digest { first: 0, end: u32::MAX, versions: VersionList::all_of(state.clone()) }]
+    VersionList::shared_parts(store.state()).unwrap_or_else(|| digests(store))
 }
 
 /// Approximate encoded size of a write, in bytes.
@@ -47,4 +34,53 @@ pub(super) fn approximate_bytes(entry: &Entry) -> usize {
         + entry.value.len()
         + ENTRY_OVERHEAD_BYTES
         + CONTEXT_DOT_BYTES * entry.metadata.context().len()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use rumormill_protocol::{Contact, Dot, WarmBoot, Wire, WriteMetadata, mix};
+
+    use super::*;
+    use crate::{
+        config::Compression,
+        replication::store::WarmBootState,
+        wire::{Body, IdEncoding, Message},
+    };
+
+    /// Writer 5 is absent from the warm boot, so its first write doesn't fit in the first part.
+    #[test]
+    fn the_shared_parts_of_a_large_digest_equal_the_copied_ones() {
+        let ids = (0..17_000).map(NodeId);
+        let contacts = ids.clone().map(|id| Contact { id, address: ([127, 0, 0, 1], 1).into() });
+        let entries = ids.filter(|writer| writer.0 != 5).map(|writer| Entry {
+            dot: Dot { writer, counter: 1 + mix(writer.0.into()) % 200 },
+            key: "k".into(),
+            value: [].into(),
+            metadata: WriteMetadata::default(),
+        });
+        let mut store = NodeStore::default();
+        store.load(Arc::new(WarmBootState::new(&Arc::new(WarmBoot::new(
+            contacts.collect(),
+            entries.collect(),
+        )))));
+
+        for writer in [0, 16_384, 16_385, 16_999, 20_000, 5] {
+            store.write(NodeId(writer), 0, "k".into(), [].into());
+            assert_eq!(VersionList::shared_parts(store.state()).is_some(), writer != 5);
+            assert_eq!(shared_digests(&store), digests(&store));
+
+            for body in shared_digests(&store).into_iter().map(Body::Versions) {
+                let message = Message {
+                    id_encoding: IdEncoding::Indexed(17_000),
+                    compression: Compression::Zstd,
+                    body,
+                };
+                let [estimated, exact] = [message.sizes(), message.encode(&mut Vec::new())];
+                assert_eq!(estimated.payload, exact.payload);
+                assert!(estimated.compressed.abs_diff(exact.compressed) <= exact.compressed / 100);
+            }
+        }
+    }
 }

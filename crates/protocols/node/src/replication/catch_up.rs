@@ -163,9 +163,7 @@ impl Replica {
         let only_there =
             |(writer, version)| (version > 0 && mine.version(writer) == 0).then_some((writer, 0, version));
 
-        for (writer, version) in
-            mine.version_vector().into_iter().filter(|(writer, _)| (first..end).contains(writer))
-        {
+        for (writer, version) in mine.version_vector(first, end) {
             while let Some(earlier) = theirs.next_if(|(other, _)| *other < writer) {
                 versions.extend(only_there(earlier));
             }

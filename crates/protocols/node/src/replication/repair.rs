@@ -56,7 +56,7 @@ impl Replication {
         if self.replica.is_periodic {
             let local = &mut self.replica.local;
             local.has_seen_versions =
-                local.has_seen_versions || theirs.is_last() && !theirs.versions.pairs().is_empty();
+                local.has_seen_versions || theirs.is_last() && !theirs.versions.is_empty();
         } else {
             for dots in newer_here.chunks(MAX_DIGEST_ENTRIES as usize) {
                 cx.send(from, Channel::Stream, MessageCategory::Digest, Body::IHave(dots.to_vec()));

@@ -37,6 +37,7 @@ pub(crate) use self::{
     page_estimate::PageEstimate,
     siblings::MAX_CONTEXT,
     snapshot::Snapshot,
+    version_list::split_versions,
     writer_log::WriterLog,
 };
 pub use self::{state_page::StatePage, version_list::VersionList};

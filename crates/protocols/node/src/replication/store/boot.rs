@@ -37,7 +37,7 @@ pub(crate) struct WarmBootState {
     /// Maximum encoded size of each log, indexed by writer.
     log_bytes_max: OnceLock<Vec<usize>>,
     /// The versions of all writers.
-    digest: OnceLock<WarmBootVersions>,
+    digest: OnceLock<Vec<WarmBootVersions>>,
     items: OnceLock<Arc<WarmBootItems>>,
 }
 
@@ -95,16 +95,11 @@ impl WarmBootState {
         lengths.get(writer.index()).copied().unwrap_or(0)
     }
 
-    /// The highest writer ID plus one.
-    pub(crate) fn writer_id_limit(&self) -> usize {
-        self.logs.len()
-    }
-
     pub(super) fn items(&self) -> Arc<WarmBootItems> {
         Arc::clone(self.items.get_or_init(|| Arc::new(WarmBootItems::new(&self.warm.entries))))
     }
 
-    pub(crate) fn digest(&self) -> &WarmBootVersions {
+    pub(crate) fn digest(&self) -> &[WarmBootVersions] {
         self.digest.get_or_init(|| WarmBootVersions::from_warm_boot(&self.warm))
     }
 }

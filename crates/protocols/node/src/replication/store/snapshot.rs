@@ -99,19 +99,18 @@ impl Snapshot {
         self.boot.as_ref()?.logs.get(writer.index())
     }
 
-    /// Returns the version vector, sorted by writer.
-    pub(crate) fn version_vector(&self) -> Vec<(NodeId, u64)> {
-        let mut boot = self.boot.as_ref().map_or(&[][..], |boot| boot.digest().versions());
-        let mut versions = Vec::with_capacity(boot.len());
-        for (writer, log) in self.all_changed_logs() {
-            let (unchanged, rest) =
-                boot.split_at(boot.iter().take_while(|(other, _)| *other < writer).count());
-            versions.extend_from_slice(unchanged);
-            versions.push((writer, log.version()));
-            boot = &rest[usize::from(rest.first().is_some_and(|(other, _)| *other == writer))..];
+    /// Returns the versions of writers in `first..end`, sorted by writer.
+    pub(crate) fn version_vector(&self, first: NodeId, end: NodeId) -> Vec<(NodeId, u64)> {
+        let boot = self.boot.as_ref().and_then(|boot| boot.logs.get(first.index()..)).unwrap_or_default();
+        let mut versions: Vec<_> =
+            (first.0..end.0).zip(boot).map(|(writer, log)| (NodeId(writer), log.version)).collect();
+        for (writer, log) in self.changed_logs(first, end) {
+            match writer.index() - first.index() {
+                index if index < boot.len() => versions[index].1 = log.version(),
+                _ => versions.push((writer, log.version())),
+            }
         }
 
-        versions.extend_from_slice(boot);
         versions.retain(|(_, version)| *version > 0);
         versions
     }

@@ -6,6 +6,7 @@ use std::{
     borrow::Cow,
     collections::BTreeMap,
     fmt,
+    ops::Range,
     sync::{Mutex, PoisonError},
 };
 
@@ -13,8 +14,11 @@ use rumormill_protocol::{NodeId, WarmBoot, varint_len};
 
 use super::Snapshot;
 use crate::{
-    util::{limits::COUNTER_BITS, mix2},
-    wire::{IdEncoding, encode_writer_ranges},
+    util::{
+        limits::{COUNTER_BITS, MAX_DIGEST_ENTRIES},
+        mix2,
+    },
+    wire::{Digest, IdEncoding, encode_writer_ranges},
 };
 
 /// Number of random states averaged to estimate a compressed size.
@@ -27,28 +31,58 @@ const EXACT_WRITERS_MAX: usize = 1_024;
 /// the changes would take about as long as zstd.
 const EXACT_FROM_ONE_IN: usize = 4;
 
+const ALL_WRITERS: Range<NodeId> = NodeId(0)..NodeId(u32::MAX);
+
 /// A version vector, sorted by writer. A decoded list keeps its wire order.
 #[derive(Clone)]
 pub struct VersionList(Source);
 
 #[derive(Clone)]
 enum Source {
-    /// The versions of all writers in a state.
-    Shared(Snapshot),
+    /// The versions in a state, for the writers that this part of its warm boot's digest covers.
+    Shared(Snapshot, u32),
     Listed(Vec<(NodeId, u64)>),
 }
 
 impl VersionList {
-    /// The versions of all writers in a state.
-    pub(crate) const fn all_of(state: Snapshot) -> Self {
-        Self(Source::Shared(state))
+    /// Splits a state's digest where that of its warm boot is split, unless new writers would overfill a part.
+    pub(crate) fn shared_parts(state: &Snapshot) -> Option<Vec<Digest>> {
+        let at_boot = state.boot().map_or(&[][..], |boot| boot.digest());
+        let share = |part: u32| {
+            let Range { start, end } = writers_of(state, part);
+            let room = MAX_DIGEST_ENTRIES as usize
+                - at_boot.get(part as usize).map_or(0, |part| part.versions.len());
+            let is_new = |writer| state.boot_summary(writer).is_none_or(|log| log.version == 0);
+            let mut added = state.changed_logs(start, end).filter(|(writer, _)| is_new(*writer));
+
+            let fits = added.size_hint().1.is_some_and(|most| most <= room) || added.nth(room).is_none();
+            fits.then(|| Digest {
+                first: start.0,
+                end: end.0,
+                versions: Self(Source::Shared(state.clone(), part)),
+            })
+        };
+        (0..at_boot.len().max(1) as u32).map(share).collect()
     }
 
     /// Returns the `(writer, version)` pairs.
     pub fn pairs(&self) -> Cow<'_, [(NodeId, u64)]> {
         match &self.0 {
-            Source::Shared(state) => state.version_vector().into(),
+            Source::Shared(state, part) => {
+                let Range { start, end } = writers_of(state, *part);
+                state.version_vector(start, end).into()
+            }
             Source::Listed(versions) => versions.into(),
+        }
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        match &self.0 {
+            Source::Shared(state, part) => {
+                let Range { start, end } = writers_of(state, *part);
+                state.logs(start, end).next().is_none()
+            }
+            Source::Listed(versions) => versions.is_empty(),
         }
     }
 
@@ -59,7 +93,7 @@ impl VersionList {
 
     const fn shared(&self) -> Option<&Snapshot> {
         match &self.0 {
-            Source::Shared(state) => Some(state),
+            Source::Shared(state, _) => Some(state),
             Source::Listed(_) => None,
         }
     }
@@ -81,7 +115,7 @@ impl VersionList {
         compressed_length: impl Fn(Self) -> usize,
     ) -> Option<usize> {
         let (start, changes) = self.changes(id_encoding)?;
-        if start.versions.len() <= EXACT_WRITERS_MAX
+        if start.writers == ALL_WRITERS && start.versions.len() <= EXACT_WRITERS_MAX
             || changes.len() > start.versions.len() / EXACT_FROM_ONE_IN
         {
             return None;
@@ -111,14 +145,13 @@ impl VersionList {
 
     /// Returns the warm boot's versions and the changes since, if those fully determine the encoding.
     fn changes(&self, id_encoding: IdEncoding) -> Option<(&WarmBootVersions, Vec<VersionChange>)> {
-        let state = self.shared()?;
-        let boot = state.boot()?;
-        let start = boot.digest();
+        let Source::Shared(state, part) = &self.0 else { return None };
+        let start = &state.boot()?.digest()[*part as usize];
         if id_encoding != IdEncoding::Indexed(start.initial_count) || !start.are_initial_members {
             return None;
         }
 
-        let logs = state.all_changed_logs();
+        let logs = state.changed_logs(start.writers.start, start.writers.end);
         let mut changes = Vec::with_capacity(logs.size_hint().1.unwrap_or(0));
         for (writer, log) in logs {
             let change = VersionChange {
@@ -133,6 +166,22 @@ impl VersionList {
 
         Some((start, changes))
     }
+}
+
+fn writers_of(state: &Snapshot, part: u32) -> Range<NodeId> {
+    state.boot().map_or(ALL_WRITERS, |boot| boot.digest()[part as usize].writers.clone())
+}
+
+/// Splits sorted versions into at least one message-sized part, each with the writers that it covers.
+pub(crate) fn split_versions(
+    versions: &[(NodeId, u64)],
+) -> impl Iterator<Item = (Range<NodeId>, &[(NodeId, u64)])> {
+    const SIZE: usize = MAX_DIGEST_ENTRIES as usize;
+    (0..versions.len().max(1)).step_by(SIZE).map(|at| {
+        let start = if at == 0 { ALL_WRITERS.start } else { versions[at].0 };
+        let end = versions.get(at + SIZE).map_or(ALL_WRITERS.end, |(writer, _)| *writer);
+        (start..end, &versions[at..versions.len().min(at + SIZE)])
+    })
 }
 
 /// Write activity since the warm boot, rounded to within 1/64 so that it works as a cache key.
@@ -169,9 +218,10 @@ impl fmt::Debug for VersionList {
     }
 }
 
-/// The versions of a warm boot.
+/// One part of a warm boot's digest.
 #[derive(Debug)]
 pub(crate) struct WarmBootVersions {
+    writers: Range<NodeId>,
     versions: Vec<(NodeId, u64)>,
     lowest_version: u64,
     /// The number of writers whose version differs from that of the previous writer.
@@ -186,18 +236,26 @@ pub(crate) struct WarmBootVersions {
 }
 
 impl WarmBootVersions {
-    pub(crate) fn from_warm_boot(warm: &WarmBoot) -> Self {
+    pub(crate) fn from_warm_boot(warm: &WarmBoot) -> Vec<Self> {
         let logs = warm.entries.chunk_by(|previous, next| previous.dot.writer == next.dot.writer);
         let versions: Vec<_> =
             logs.map(|log| log[log.len() - 1].dot).map(|dot| (dot.writer, dot.counter)).collect();
 
         let initial_count = u32::try_from(warm.members.len()).unwrap_or(u32::MAX);
-        let numbers = encode_writer_ranges(0, &versions).chain(versions.iter().map(|(_, version)| *version));
+        split_versions(&versions)
+            .map(|(writers, part)| Self::new(writers, part.to_vec(), initial_count))
+            .collect()
+    }
+
+    fn new(writers: Range<NodeId>, versions: Vec<(NodeId, u64)>, initial_count: u32) -> Self {
+        let numbers = encode_writer_ranges(writers.start.0, &versions)
+            .chain(versions.iter().map(|(_, version)| *version));
         let bytes = varint_len(versions.len() as u64) + numbers.map(varint_len).sum::<usize>();
         let lowest_version = versions.iter().map(|(_, version)| *version).min().unwrap_or(0);
         let version_transitions = versions.windows(2).filter(|pair| pair[0].1 != pair[1].1).count();
 
         Self {
+            writers,
             version_transitions,
             are_initial_members: versions.last().is_none_or(|(writer, _)| writer.0 < initial_count),
             versions,
@@ -206,11 +264,6 @@ impl WarmBootVersions {
             bytes,
             compressed_bytes: Mutex::default(),
         }
-    }
-
-    /// Sorted by writer.
-    pub(crate) fn versions(&self) -> &[(NodeId, u64)] {
-        &self.versions
     }
 
     /// Returns the versions after applying `activity` to randomly chosen writers.
@@ -249,8 +302,11 @@ mod tests {
     use super::*;
     use crate::{
         config::Compression,
-        replication::store::{NodeStore, WarmBootState},
-        wire::{Body, Digest, Message},
+        replication::{
+            shared_digests,
+            store::{NodeStore, WarmBootState},
+        },
+        wire::{Body, Message},
     };
 
     #[test]
@@ -274,8 +330,7 @@ mod tests {
         for writes in 0..6_000 {
             let id_encoding = IdEncoding::Indexed(2_000);
             let compression = Compression::Zstd;
-            let versions = VersionList::all_of(store.state().clone());
-            let body = Body::Digest(Digest { first: 0, end: u32::MAX, versions });
+            let body = Body::Digest(shared_digests(&store).remove(0));
             let message = Message { id_encoding, compression, body };
 
             if writes % 37 == 0 {

@@ -10,7 +10,7 @@ use crate::{
     StatePage, VersionList,
     config::Compression,
     replication::store::{NodeStore, WarmBootState},
-    wire::{Body, Digest, IdEncoding, Message},
+    wire::{Body, IdEncoding, Message},
 };
 
 /// A value generator.
@@ -254,8 +254,8 @@ fn digests(nodes: u32, step: u32, past_writes: u32, writes: u32) -> Sums {
         let writer = NodeId(random.random_range(0..writers) * step);
         store.write(writer, 0, "k0".into(), [].into()).expect("a new write");
         if write % (writes / 40) == 0 {
-            let versions = VersionList::all_of(store.state().clone());
-            sums.add(IdEncoding::Indexed(nodes), Body::Digest(Digest { first: 0, end: u32::MAX, versions }));
+            let digest = VersionList::shared_parts(store.state()).expect("no new writers").remove(0);
+            sums.add(IdEncoding::Indexed(nodes), Body::Digest(digest));
         }
     }
     sums
