@@ -24,9 +24,6 @@ use shard::{Mailbox, SteppedShard};
 /// Sentinel for "no pending event".
 const NEVER: Time = Time(u64::MAX);
 
-/// How long to fall back to one thread when the threads mostly wait for each other.
-const SERIAL_FALLBACK: Duration = Duration::from_secs(1);
-
 /// All shards. They run only during [`advance_to`](Shards::advance_to).
 pub(crate) struct SteppedShards {
     context: Arc<ClusterContext>,
@@ -36,8 +33,6 @@ pub(crate) struct SteppedShards {
     step: Duration,
     contention: ContentionDetector,
     helper_cpu_time: Duration,
-    /// Until this time, one thread runs all shards. This doesn't affect the result.
-    serial_until: Instant,
     /// The shard that has panicked.
     lost_shard: Option<usize>,
 }
@@ -58,7 +53,6 @@ impl SteppedShards {
             step,
             contention: ContentionDetector::default(),
             helper_cpu_time: Duration::ZERO,
-            serial_until: Instant::now(),
             lost_shard: None,
         }
     }
@@ -108,9 +102,7 @@ impl SteppedShards {
             Ok(())
         })?;
 
-        if self.contention.record_and_check(self.shards.len(), began.elapsed(), waited) {
-            self.serial_until = Instant::now() + SERIAL_FALLBACK;
-        }
+        self.contention.record(self.shards.len(), began.elapsed(), waited);
         self.check()
     }
 
@@ -151,7 +143,7 @@ impl Shards for SteppedShards {
         self.check()?;
 
         let end = Time(until.nanos().saturating_add(1));
-        if self.shards.len() == 1 || self.next_at() >= end || Instant::now() < self.serial_until {
+        if self.shards.len() == 1 || self.next_at() >= end || self.contention.prefers_one_thread() {
             self.run_serially(end)?;
         } else {
             self.run_in_parallel(end)?;

@@ -63,7 +63,7 @@ pub fn quic_cluster(
 pub enum Threads {
     /// Always this many.
     Exactly(usize),
-    /// Up to this many. Falls back to one thread if they spend most of their time waiting for each other.
+    /// Up to this many. Falls back to one thread while they spend most of their time waiting for each other.
     AtMost(usize),
 }
 
@@ -74,7 +74,7 @@ pub(crate) struct SimCluster<M: SimTransport> {
     shards: Vec<Shard<M>>,
     lookahead: Duration,
     packet_log: Arc<PacketLog>,
-    /// `None` if the shard count is fixed.
+    /// `None` if the thread count is fixed.
     contention: Option<ContentionDetector>,
     /// The CPU time of all threads but the caller's, since the measured phase began.
     helper_cpu_time: Duration,
@@ -139,10 +139,6 @@ impl<M: SimTransport> SimCluster<M> {
         let (results, cpu_time) = for_each_shard_in_parallel(&mut self.shards, |_, shard| task(shard));
         self.helper_cpu_time += cpu_time;
         results
-    }
-
-    fn continue_with_one_thread(&mut self) {
-        self.shards = vec![Shard::join(std::mem::take(&mut self.shards))];
     }
 
     fn fingerprint(&self, select: impl Fn(&Shard<M>) -> EventHasher) -> EventHasher {
@@ -214,23 +210,24 @@ impl<M: SimTransport> Cluster for SimCluster<M> {
     }
 
     fn advance_to(&mut self, until: Time) -> Result<(), ClusterError> {
-        let started_at = Instant::now();
-        let ThreadTimes { waited, helper_cpu_time } =
-            windows::run_until(&mut self.shards, self.now, until, self.lookahead);
-        self.helper_cpu_time += helper_cpu_time;
+        let end = Time(until.nanos().saturating_add(1));
+        if let [shard] = &mut self.shards[..] {
+            shard.run_until(end);
+        } else if self.contention.as_ref().is_some_and(ContentionDetector::prefers_one_thread) {
+            windows::run_serially(&mut self.shards, self.now, end, self.lookahead);
+        } else {
+            let started_at = Instant::now();
+            let ThreadTimes { waited, helper_cpu_time } =
+                windows::run_in_parallel(&mut self.shards, self.now, end, self.lookahead);
+            self.helper_cpu_time += helper_cpu_time;
+            if let Some(contention) = &mut self.contention {
+                contention.record(self.shards.len(), started_at.elapsed(), waited);
+            }
+        }
         self.now = self.now.max(until);
 
         if let Some(why) = self.external_runtime.as_ref().and_then(|runtime| runtime.failure()) {
             return Err(ClusterError::Library(why));
-        }
-
-        let threads = self.shards.len();
-        if threads > 1
-            && let Some(contention) = &mut self.contention
-            && contention.record_and_check(threads, started_at.elapsed(), waited)
-        {
-            tracing::debug!(threads, "high thread contention, falling back to one thread");
-            self.continue_with_one_thread();
         }
         Ok(())
     }
@@ -356,8 +353,8 @@ mod tests {
 
     const NODES: usize = 30;
 
-    /// Simulates 20 s with one crash. With `merge_shards`, the second half runs on one thread.
-    fn event_hash(threads: usize, merge_shards: bool) -> Option<String> {
+    /// Simulates 20 s with one crash. With `falls_back`, the third quarter runs on one thread.
+    fn event_hash(threads: usize, falls_back: bool) -> Option<String> {
         let network = NetworkConfig {
             latency: Duration::from_millis(5),
             jitter: Duration::from_millis(5),
@@ -380,16 +377,17 @@ mod tests {
         cluster.act(NodeId(7), Action::Crash).expect("the node exists");
         cluster.advance_to(Time::ZERO + Duration::from_secs(10)).expect("a simulation cannot fail");
 
-        if merge_shards {
-            cluster.continue_with_one_thread();
-            assert_eq!(cluster.shards.len(), 1);
+        if falls_back {
+            let end = Time::ZERO + Duration::from_secs(15);
+            windows::run_serially(&mut cluster.shards, cluster.now, end, cluster.lookahead);
+            cluster.now = end;
         }
         cluster.advance_to(Time::ZERO + Duration::from_secs(20)).expect("a simulation cannot fail");
         cluster.snapshot().expect("a simulation cannot fail").event_hash
     }
 
     #[test]
-    fn merging_shards_preserves_the_event_hash() {
+    fn falling_back_to_one_thread_preserves_the_event_hash() {
         let expected = event_hash(1, false);
         assert_eq!(event_hash(3, false), expected);
         assert_eq!(event_hash(3, true), expected);

@@ -9,8 +9,11 @@ use crate::Sim;
 /// Memory of a process without nodes.
 const PROCESS_BYTES: f64 = 35e6;
 
-/// Additional memory of a node in a cluster with writes or faults.
-const BUSY_BYTES: f64 = 35e3;
+/// Additional memory of a node in a cluster with writes, measured with 10,000 to 100,000 nodes.
+const WRITING_BYTES: f64 = 16e3;
+
+/// The same with faults or churn, after which nodes replace their neighbors and catch up.
+const RECOVERING_BYTES: f64 = 35e3;
 
 /// Memory per delivery, measured with 2,000 and 4,000 rumormill nodes at 200 writes/s.
 const DELIVERY_BYTES: f64 = 80.0;
@@ -54,8 +57,10 @@ impl Sim {
             Fidelity::Auto | Fidelity::Message => footprint.node_bytes,
             Fidelity::Quic => footprint.quic_node_bytes,
         };
-        if scenario.has_writes() || !scenario.plan.faults.is_empty() {
-            bytes_per_node += BUSY_BYTES;
+        if !scenario.is_stable() {
+            bytes_per_node += RECOVERING_BYTES;
+        } else if scenario.has_writes() {
+            bytes_per_node += WRITING_BYTES;
         }
         bytes_per_node += scenario.state_memory_bytes() / scenario.total_nodes() as f64;
 

@@ -57,34 +57,6 @@ impl<M: SimTransport> Shard<M> {
         }
     }
 
-    /// Merges all shards into one. Their `outbound` queues must be empty.
-    pub(crate) fn join(shards: Vec<Self>) -> Self {
-        let mut joined = Self::new(0, 1, Vec::new());
-        let mut nodes = Vec::new();
-        let mut due = Vec::new();
-        let mut armed = Vec::new();
-
-        for mut shard in shards {
-            joined.packet_hasher.join(shard.packet_hasher);
-            joined.event_hasher.join(shard.event_hasher);
-            joined.events.append(&mut shard.events);
-
-            for event in shard.wheel.drain() {
-                joined.wheel.push(event);
-            }
-            nodes.push(shard.nodes);
-            due.push(shard.due);
-            armed.push(shard.armed);
-        }
-
-        Self {
-            nodes: merge_by_node_id(nodes),
-            due: merge_by_node_id(due),
-            armed: merge_by_node_id(armed),
-            ..joined
-        }
-    }
-
     pub(crate) fn nodes(&self) -> &[SimNode<M>] {
         &self.nodes
     }

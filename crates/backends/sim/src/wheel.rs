@@ -122,16 +122,6 @@ impl<P> Wheel<P> {
         self.in_buckets += 1;
     }
 
-    /// Removes all events, in any order.
-    pub(crate) fn drain(&mut self) -> impl Iterator<Item = QueuedEvent<P>> {
-        self.in_buckets = 0;
-        let in_heaps = self.late.drain().chain(self.overflow.drain()).map(|Reverse(event)| event);
-        self.sorted
-            .drain(..)
-            .chain(self.buckets.iter_mut().flat_map(|bucket| bucket.drain(..)))
-            .chain(in_heaps)
-    }
-
     /// Pops the next event if it is for node `to` at time `at`.
     pub(crate) fn pop_same(&mut self, at: Time, to: NodeId) -> Option<QueuedEvent<P>> {
         let is_same = |entry: &QueuedEvent<P>| entry.at == at && entry.to == to;

@@ -26,7 +26,6 @@ const SPINS: u32 = 2_000;
 const STEPS: u32 = 2;
 
 /// Time totals across all threads.
-#[derive(Default)]
 pub(crate) struct ThreadTimes {
     /// Time spent waiting for other shards.
     pub(crate) waited: Duration,
@@ -34,24 +33,46 @@ pub(crate) struct ThreadTimes {
     pub(crate) helper_cpu_time: Duration,
 }
 
-/// Processes all events from `now` to `until`, with one thread per shard. `lookahead` is the minimum latency
-/// of the network. With several shards it must be at least [`STEPS`] ns, so that no step is empty.
-pub(crate) fn run_until<M: SimTransport>(
+/// Processes all events in `now..end`, with one thread per shard. `lookahead` is the minimum latency
+/// of the network. It must be at least [`STEPS`] ns, so that no step is empty.
+pub(crate) fn run_in_parallel<M: SimTransport>(
     shards: &mut [Shard<M>],
     now: Time,
-    until: Time,
+    end: Time,
     lookahead: Duration,
 ) -> ThreadTimes {
-    let end = Time(until.nanos().saturating_add(1));
-    if shards.len() == 1 {
-        shards[0].run_until(end);
-        return ThreadTimes::default();
-    }
-
     let exchange = ShardExchange::<M>::new(shards.len(), lookahead);
     let (waits, helper_cpu_time) =
         for_each_shard_in_parallel(shards, |number, shard| exchange.run(number, shard, now, end));
     ThreadTimes { waited: waits.into_iter().sum(), helper_cpu_time }
+}
+
+/// Like [`run_in_parallel`], but the shards take turns on this thread.
+pub(crate) fn run_serially<M: SimTransport>(
+    shards: &mut [Shard<M>],
+    mut now: Time,
+    end: Time,
+    lookahead: Duration,
+) {
+    hand_over_packets(shards);
+    while now < end {
+        let next = shards.iter_mut().filter_map(Shard::next_lower_bound).min().unwrap_or(end);
+        now = end.min(next.max(now) + lookahead);
+        for shard in shards.iter_mut() {
+            shard.run_until(now);
+        }
+        hand_over_packets(shards);
+    }
+}
+
+fn hand_over_packets<M: SimTransport>(shards: &mut [Shard<M>]) {
+    for from in 0..shards.len() {
+        let mut outbound = std::mem::take(&mut shards[from].outbound);
+        for (shard, packets) in shards.iter_mut().zip(&mut outbound) {
+            shard.import_packets(packets.drain(..));
+        }
+        shards[from].outbound = outbound;
+    }
 }
 
 /// Packets from one shard to another.

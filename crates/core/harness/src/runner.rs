@@ -490,12 +490,10 @@ impl Runner<'_, '_> {
         self.watch_packets();
     }
 
-    /// Takes the cluster's events. If real nodes run in this process, batches their deliveries as agents do.
+    /// Takes the cluster's events. If the nodes run in this process, batches their deliveries as agents do.
     fn drain_events(&mut self) -> (Vec<TimedEvent>, Vec<DeliveryBatch>) {
         let mut events = Vec::new();
-        let is_in_process = !self.scenario.run.on.has_virtual_time()
-            && self.scenario.node.kind == NodeKind::Protocol
-            && self.cluster.remote().is_none();
+        let is_in_process = self.scenario.node.kind == NodeKind::Protocol && self.cluster.remote().is_none();
         if !is_in_process || !DeliveryBatch::is_allowed(self.scenario) {
             let batches = self.cluster.drain(&mut |event| events.push(event));
             return (events, batches);

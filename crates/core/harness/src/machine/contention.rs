@@ -1,6 +1,6 @@
 //! Detects when multithreading slows a run down.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// The measurement window, which is long enough that a single preemption can't dominate it.
 const WINDOW: Duration = Duration::from_millis(250);
@@ -12,6 +12,9 @@ const SPEEDUP_MIN: f64 = 1.25;
 /// like enough work to reach [`SPEEDUP_MIN`].
 const EFFICIENCY_MIN: f64 = 0.1;
 
+/// How long to use one thread before trying all of them again.
+const SERIAL_FALLBACK: Duration = Duration::from_secs(1);
+
 /// Detects when a run's threads spend most of their time waiting for each other.
 ///
 /// This happens when other processes compete for the cores: whenever the OS preempts one thread, all the
@@ -21,19 +24,31 @@ pub struct ContentionDetector {
     elapsed: Duration,
     /// Time spent waiting in the current window, summed over all threads.
     waited: Duration,
+    serial_until: Option<Instant>,
 }
 
 impl ContentionDetector {
-    /// Records an interval and the total time that threads spent waiting in it. Returns `true` if a single
-    /// thread would be faster.
-    pub fn record_and_check(&mut self, threads: usize, elapsed: Duration, waited: Duration) -> bool {
+    /// Records an interval and the total time that threads spent waiting in it.
+    pub fn record(&mut self, threads: usize, elapsed: Duration, waited: Duration) {
+        if self.record_and_check(threads, elapsed, waited) {
+            self.serial_until = Some(Instant::now() + SERIAL_FALLBACK);
+        }
+    }
+
+    /// Whether one thread should run all shards for now. This must not affect the result.
+    pub fn prefers_one_thread(&self) -> bool {
+        self.serial_until.is_some_and(|until| Instant::now() < until)
+    }
+
+    /// Returns `true` if a single thread would have been faster.
+    fn record_and_check(&mut self, threads: usize, elapsed: Duration, waited: Duration) -> bool {
         self.elapsed += elapsed;
         self.waited += waited;
         if self.elapsed < WINDOW {
             return false;
         }
 
-        let Self { elapsed, waited } = std::mem::take(self);
+        let Self { elapsed, waited, .. } = std::mem::take(self);
         let speedup = threads as f64 - waited.as_secs_f64() / elapsed.as_secs_f64();
         speedup < SPEEDUP_MIN.max(EFFICIENCY_MIN * threads as f64)
     }
