@@ -38,7 +38,7 @@ impl Monitor {
         })
     }
 
-    /// Shows the remaining time from now on, which requires that the progress only grows.
+    /// Shows the remaining time from now on, and keeps the bar from moving back.
     pub(crate) fn estimate_time_left(&mut self) {
         self.display.pace = Some(Pace::default());
     }

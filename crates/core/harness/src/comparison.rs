@@ -11,6 +11,9 @@ use crate::{Error, Progress, Variant, busy_fraction};
 /// Warn if other processes use more than this fraction of the CPU before the run.
 const BUSY_BEFORE_START_FRACTION: f64 = 0.25;
 
+/// What full-state gossip reaches with about 40,000 nodes of 1 kB.
+const SLOW_STATE_BYTES_PER_SECOND: f64 = 4e12;
+
 /// Checks that the variants could run on a machine that is large enough.
 ///
 /// # Errors
@@ -58,7 +61,20 @@ pub fn add_unused_warnings(variants: &mut [Variant], unused: &[Vec<String>]) {
 
 /// The distinct problems that are known in advance.
 pub fn warnings(variants: &[Variant]) -> BTreeSet<String> {
-    variants.iter().flat_map(|variant| &variant.warnings).map(Problem::to_string).collect()
+    let problems = variants.iter().flat_map(|variant| &variant.warnings).map(Problem::to_string);
+    problems.chain(variants.iter().filter_map(quadratic_cost)).collect()
+}
+
+fn quadratic_cost(Variant { scenario, factory, name, .. }: &Variant) -> Option<String> {
+    let bytes_per_second = factory.as_ref()?.footprint(scenario).state_bytes_per_second;
+    (bytes_per_second > SLOW_STATE_BYTES_PER_SECOND).then(|| {
+        format!(
+            "With {name}, {} nodes exchange {} of state per second, which can take hours to simulate. \
+             Its bandwidth per node is proportional to the cluster size, so consider measuring fewer nodes.",
+            units::count(scenario.cluster.nodes as u64),
+            units::bytes(bytes_per_second)
+        )
+    })
 }
 
 /// Shows those problems and warns about a busy machine, while the user can still cancel.

@@ -110,8 +110,7 @@ pub struct LiveStatus {
     pub lag_p99_us: u64,
     /// Live nodes whose count of live members is correct.
     pub nodes_with_full_membership: usize,
-    /// An upper bound on the time left in this and later phases, or `None` before the warm-up. It includes
-    /// the cool-down only in real time.
+    /// An estimate of the cluster time left in this and all later phases, or `None` while the cluster boots.
     pub left: Option<Duration>,
     /// Write statistics since the last update, or `None` before the warm-up.
     pub writes: Option<LiveWrites>,
@@ -503,18 +502,19 @@ impl<'a> Ticker<'a> {
 
     /// The cluster time left in the run, if known.
     fn time_left(&self, now: Time) -> Option<Duration> {
-        // The cool-down has no writes and usually ends early, so it is only worth counting in real time.
-        let is_real_time = self.gauge.is_some();
-        let cool_down = if is_real_time { self.phases.cool_down } else { Duration::ZERO };
-        let later = match self.phase {
-            Phase::Boot | Phase::Settle => self.phases.warm_up + self.phases.measure + cool_down,
-            Phase::WarmUp => self.phases.measure + cool_down,
-            Phase::Measure => cool_down,
-            Phase::CoolDown if is_real_time => Duration::ZERO,
-            Phase::CoolDown | Phase::Crashes => return None,
-        };
+        let elapsed = now - self.began_at;
+        // A wait that outlasts its typical duration is likely to go on for a while.
+        let overrun = elapsed + elapsed / 8;
 
-        Some(self.duration?.saturating_sub(now - self.began_at) + later)
+        let [warm_up, measure, cool_down, crashes] = self.phases.expected_durations();
+        let (current, later) = match self.phase {
+            Phase::Boot | Phase::Settle => (self.duration?, warm_up + measure + cool_down + crashes),
+            Phase::WarmUp => (warm_up, measure + cool_down + crashes),
+            Phase::Measure => (measure, cool_down + crashes),
+            Phase::CoolDown => (cool_down.max(overrun), crashes),
+            Phase::Crashes => (crashes.max(overrun), Duration::ZERO),
+        };
+        Some(current.saturating_sub(elapsed) + later)
     }
 }
 
@@ -577,7 +577,8 @@ mod tests {
         let mut ticker = Ticker::new(&mut seen, at(0), &scenario, true);
         ticker.begin(Phase::Measure, at(10), Some(phases.measure));
         ticker.tick(at(12), &sample_progress(10), None);
-        assert_eq!(seen.0[0].left, Some(phases.measure - Duration::from_secs(2) + phases.cool_down));
+        let [.., cool_down, crashes] = phases.expected_durations();
+        assert_eq!(seen.0[0].left, Some(phases.measure - Duration::from_secs(2) + cool_down + crashes));
         assert!(seen.0[0].machine_load.is_some());
     }
 

@@ -5,12 +5,22 @@ use std::time::Duration;
 use rand::seq::SliceRandom;
 use rumormill_protocol::{NodeId, RandomStream, derive_seed, seeded_rng};
 
-use crate::Scenario;
+use crate::{Phases, Scenario};
 
 const CRASHES_MAX: usize = 30;
 
 /// One in this many nodes crashes in a round.
 const NODES_PER_CRASH: usize = 10;
+
+impl Phases {
+    /// The typical durations of the warm-up, measured phase, cool-down and crash round. The last two end once the
+    /// cluster converges, usually well before their timeouts.
+    pub fn expected_durations(&self) -> [Duration; 4] {
+        const TYPICAL_WAIT: Duration = Duration::from_secs(8);
+        let wait = self.cool_down.min(TYPICAL_WAIT);
+        [self.warm_up, self.measure, wait, if self.crash_round { 2 * wait } else { Duration::ZERO }]
+    }
+}
 
 impl Scenario {
     /// Whether the scenario has no faults or churn.
@@ -36,12 +46,9 @@ impl Scenario {
         victims
     }
 
-    /// Estimates a run's cluster time from the start of the warm-up, to order runs by cost. The cool-down and
-    /// crash round end once the cluster converges, usually well before their timeouts.
+    /// Estimates a run's cluster time from the start of the warm-up.
     pub fn expected_duration(&self) -> Duration {
-        const TYPICAL_WAIT: Duration = Duration::from_secs(10);
-        let waits = if self.phases.crash_round { 3 } else { 1 };
-        self.phases.warm_up + self.phases.measure + self.phases.cool_down.min(TYPICAL_WAIT) * waits
+        self.phases.expected_durations().into_iter().sum()
     }
 
     /// An upper bound for the crash round, which waits first for traffic to die down and then for detection.

@@ -12,10 +12,11 @@ use std::{
     path::PathBuf,
     sync::{Mutex, Weak, mpsc},
     thread,
+    time::Instant,
 };
 
 use rumormill_harness::{ClusterError, Error, LiveRun, Progress, comparison};
-use rumormill_results::Run;
+use rumormill_results::{Run, Statistic, VerdictStatus, metric};
 use rumormill_scenario::Clock;
 use tracing::{debug, info};
 
@@ -36,6 +37,10 @@ pub(crate) struct Task<'a> {
 }
 
 impl Task<'_> {
+    fn row_name(&self) -> String {
+        self.run.variant.point.row_name(self.run.variant.name)
+    }
+
     /// `None` if the run needs the machine to itself.
     fn demand(&self) -> Option<ResourceDemand> {
         let needs = self.run.variant.needs();
@@ -84,7 +89,7 @@ pub(crate) fn execute(
     for (position, task) in tasks.iter().enumerate() {
         match task.demand() {
             Some(demand) if plan.jobs != Some(1) => {
-                shared.push(Job { position, demand, cost: task.cost() });
+                shared.push(Job { position, demand, cost: task.cost(), is_repeat: task.run.repetition > 0 });
             }
             _ => alone.push(position),
         }
@@ -92,7 +97,7 @@ pub(crate) fn execute(
     info!(alone = alone.len(), in_parallel = shared.len(), "measuring");
 
     let queue = Queue::new(shared, queue::limits(plan.jobs));
-    let tracker = Tracker::new(&tasks);
+    let tracker = Tracker::new(tasks.iter().map(|task| (task.row_name(), task.cost())));
 
     progress.log(&format!("{}: {}", plan.scenario().name, counted(tasks.len(), "run")));
     comparison::warn(plan.variants, progress);
@@ -139,6 +144,7 @@ impl Batch<'_> {
 
         let task = &self.tasks[position];
         self.tracker.start(position);
+        self.progress.batch_progress(self.tracker.fraction_done());
         self.tracker.advance(position, 1.0);
         self.progress.set_next_run_end(self.tracker.fraction_done());
         self.announce(position);
@@ -215,7 +221,7 @@ impl Batch<'_> {
 
     fn begin_run(&mut self, position: usize) -> Weak<Mutex<LiveRun>> {
         let run = self.tasks[position].run;
-        let row = run.variant.point.row_name(run.variant.name);
+        let row = self.tasks[position].row_name();
         let seed = run.variant.scenario.seed_of_repetition(run.repetition);
         self.progress.begin_run(run.variant.name, &format!("{row}, seed {seed}"))
     }
@@ -230,17 +236,22 @@ impl Batch<'_> {
 
     fn end(&mut self, position: usize, result: Result<Run, Error>) {
         let task = &self.tasks[position];
-        let took = self.tracker.end(position);
+        self.tracker.end(position, Instant::now());
 
-        if let Ok(measurement) = &result {
-            let name = task.directory.file_name().unwrap_or_default().display();
-            self.progress.log(&format!(
-                "[{}/{}] {name}: {} after {:.1} s",
+        if let Ok(run) = &result {
+            let line = format!(
+                "[{}/{}] {} r{}: {}",
                 self.tracker.ended(),
                 self.tasks.len(),
-                measurement.verdict.status,
-                took.as_secs_f64()
-            ));
+                task.row_name(),
+                task.run.repetition + 1,
+                figures(run)
+            );
+            if task.run.repetition == 0 && self.plan.variants.len() > 1 {
+                self.progress.notify(&line);
+            } else {
+                self.progress.log(&line);
+            }
         } else {
             self.failed_variants.insert(task.run.variant.name);
         }
@@ -250,6 +261,29 @@ impl Batch<'_> {
             self.outcome = Err(error);
         }
     }
+}
+
+/// A run's main figures, and whatever casts doubt on them.
+fn figures(run: &Run) -> String {
+    if run.verdict.status != VerdictStatus::Valid {
+        return run.verdict.status.to_string();
+    }
+
+    let mut parts = Vec::new();
+    for (label, metric) in [
+        ("", metric::BANDWIDTH),
+        ("convergence p50 ", metric::CONVERGENCE.at(Statistic::P50)),
+        ("detection p50 ", metric::DETECTION.at(Statistic::P50)),
+    ] {
+        parts.extend(run.metrics.valid(metric).map(|value| format!("{label}{}", value.show(metric.unit))));
+    }
+    if run.metrics.has_lost_data() {
+        parts.push("missing writes".to_owned());
+    }
+    if !run.verdict.warnings.is_empty() {
+        parts.push(counted(run.verdict.warnings.len(), "warning"));
+    }
+    parts.join(", ")
 }
 
 /// Measures a run on a new thread. Whatever happens, the worker's last event is [`Event::End`].

@@ -14,9 +14,9 @@ pub(crate) struct Pace {
 }
 
 impl Pace {
-    /// Records the completed fraction of the work, from 0 to 1.
+    /// Records the completed fraction of the work, from 0 to 1. It may shrink as we learn how long runs take.
     pub(super) fn record(&mut self, now: Instant, done: f64) {
-        if done <= self.done {
+        if done == self.done {
             return;
         }
         self.done = done;

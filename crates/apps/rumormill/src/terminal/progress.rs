@@ -40,7 +40,7 @@ pub(crate) struct Display<W: Write> {
     pub(crate) pace: Option<Pace>,
     /// The wall-clock time of the last line.
     printed_at: Instant,
-    /// Upper bound on the remaining cluster time, taken at the start of the warm-up.
+    /// The expected cluster time, taken at the start of the warm-up.
     total: Option<Duration>,
     phase: Phase,
     status: Option<LiveStatus>,
@@ -127,10 +127,12 @@ impl<W: Write> Display<W> {
     /// Moves the bar to the fraction `done` of the current section.
     fn advance(&mut self, done: f64) {
         let fraction = self.part.start + done * (self.part.end - self.part.start);
-        self.bar.set_position((fraction * STEPS as f64) as u64);
+        let mut position = (fraction * STEPS as f64) as u64;
         if let Some(pace) = &mut self.pace {
             pace.record(Instant::now(), fraction);
+            position = position.max(self.bar.position());
         }
+        self.bar.set_position(position);
     }
 
     /// Resets the display for a new variant.

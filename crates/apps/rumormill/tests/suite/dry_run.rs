@@ -4,7 +4,7 @@ use std::{fs, path::Path};
 
 use rumormill_protocol::Unit;
 
-use crate::support::{raw_command, summary};
+use crate::support::{command, raw_command, summary};
 
 /// The exit code and output of a dry run, which must leave no trace.
 fn dry_run(line: &str) -> (Option<i32>, String) {
@@ -62,17 +62,35 @@ fn the_conditions_are_those_of_the_result() {
 }
 
 #[test]
-fn the_memory_estimate_matches_the_saved_runs_of_10_000_nodes() {
+fn the_memory_estimate_matches_the_saved_runs_of_large_clusters() {
     let saved = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../bench-results");
-    for (result, rate) in [("real-10000", "10"), ("real-10000-per-node", "1/min/node")] {
+    for (result, options) in [
+        ("real-10000", "--nodes 10k"),
+        ("real-10000-per-node", "--nodes 10k --rate 1/min/node -d 10s"),
+        ("sim-100000/delta", "--on sim --nodes 100k -d 10s"),
+        ("sim-100000/delta-tree", "--on sim --nodes 100k -d 10s --sync delta-tree"),
+    ] {
         let peak_bytes =
             summary(&saved.join(result))["rows"][0]["metrics"]["harness-memory"].as_f64().expect("a size");
 
         // The needs are printed whether or not this machine can meet them.
-        let (_, text) = dry_run(&format!("run --nodes 10k --sync delta --rate {rate}"));
+        let (_, text) = dry_run(&format!("run {options}"));
         let estimate = fact(&text, "memory").trim_start_matches("about ").trim_end_matches(" per run");
         let ratio = Unit::Bytes.parse(estimate).expect("a size") / peak_bytes;
         assert!((0.7..1.3).contains(&ratio), "{estimate} for {peak_bytes} B");
+    }
+}
+
+#[test]
+fn only_huge_full_state_runs_get_a_warning_about_their_cost() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    for (options, warns) in
+        [("100k --sync full", true), ("100k --sync digest", false), ("10k --sync full", false)]
+    {
+        let line = format!("run --on sim --force --dry-run --nodes {options}");
+        let output = command(dir.path(), &line).output().expect("the binary starts");
+        let text = [output.stdout, output.stderr].concat();
+        assert_eq!(String::from_utf8_lossy(&text).contains("hours"), warns, "{options}");
     }
 }
 

@@ -282,9 +282,10 @@ fn progress_without_a_terminal_is_one_line_per_run() {
     for jobs in ["--jobs 1", "--jobs 2"] {
         let start = Instant::now();
         let text = progress(jobs);
-        for name in ["full-r1", "full-r2", "delta-r1", "delta-r2"] {
-            assert_eq!(text.matches(&format!("/4] {name}: valid")).count(), 1, "{text}");
+        for name in ["full r1", "full r2", "delta r1", "delta r2"] {
+            assert_eq!(text.matches(&format!("/4] {name}: ")).count(), 1, "{text}");
         }
+        assert_eq!(text.matches("B/s, convergence p50 ").count(), 4, "{text}");
         // The estimate, the runs, and a status line every 10 s on a slow machine.
         assert!(text.lines().count() as u64 <= 1 + 4 + start.elapsed().as_secs() / 10, "{text}");
     }

@@ -25,6 +25,8 @@ pub(super) struct Job {
     pub(super) demand: ResourceDemand,
     /// Its cost relative to other jobs, above 0.
     pub(super) cost: f64,
+    /// Whether it repeats another job with a later seed.
+    pub(super) is_repeat: bool,
 }
 
 /// The resources available to all runs together. `jobs` overrides the core count.
@@ -39,10 +41,10 @@ pub(super) fn limits(jobs: Option<usize>) -> ResourceDemand {
 }
 
 /// Starts the longest job that fits, which keeps the last one short (Graham 1969, "Bounds on multiprocessing
-/// timing anomalies").
+/// timing anomalies"). Every row's first seed precedes the repeats, so that the user soon has a figure for each.
 pub(super) struct Queue {
     limits: ResourceDemand,
-    /// The longest first.
+    /// In order of preference.
     waiting: Vec<Job>,
     /// The oldest first.
     running: Vec<Job>,
@@ -50,7 +52,15 @@ pub(super) struct Queue {
 
 impl Queue {
     pub(super) fn new(mut waiting: Vec<Job>, limits: ResourceDemand) -> Self {
-        waiting.sort_by(|left, right| right.cost.total_cmp(&left.cost));
+        waiting.sort_by(|left, right| {
+            left.is_repeat.cmp(&right.is_repeat).then(right.cost.total_cmp(&left.cost))
+        });
+
+        // The cheapest row gives the first figure. It comes second, or it would deny the longest job a thread.
+        let first_seeds = waiting.partition_point(|job| !job.is_repeat);
+        if first_seeds > 1 {
+            waiting[1..first_seeds].rotate_right(1);
+        }
         Self { limits, waiting, running: Vec::new() }
     }
 
@@ -120,7 +130,12 @@ mod tests {
     const SMALL: ResourceDemand = ResourceDemand { threads: 1, memory_bytes: 1e6, sockets: 0 };
 
     fn queue(jobs: &[(f64, ResourceDemand)]) -> Queue {
-        let jobs = jobs.iter().enumerate().map(|(position, &(cost, demand))| Job { position, demand, cost });
+        let jobs = jobs.iter().enumerate().map(|(position, &(cost, demand))| Job {
+            position,
+            demand,
+            cost,
+            is_repeat: true,
+        });
         Queue::new(jobs.collect(), MACHINE)
     }
 
@@ -137,6 +152,17 @@ mod tests {
 
         queue.finish(5);
         assert_eq!(start(&mut queue), [(1, 1)]);
+    }
+
+    #[test]
+    fn first_seeds_come_first_with_a_cheap_one_early() {
+        let costs = [9.0, 3.0, 1.0].repeat(2).into_iter().enumerate();
+        let jobs =
+            costs.map(|(position, cost)| Job { position, demand: SMALL, cost, is_repeat: position >= 3 });
+        assert_eq!(
+            start(&mut Queue::new(jobs.collect(), MACHINE)),
+            [0, 2, 1, 3, 4, 5].map(|position| (position, 1))
+        );
     }
 
     #[test]

@@ -1,20 +1,19 @@
 //! Tracks how much of a batch is done.
 
-use std::time::{Duration, Instant};
+use std::{
+    collections::BTreeMap,
+    time::{Duration, Instant},
+};
 
 use rumormill_harness::LiveStatus;
 
-use super::Task;
-
 pub(super) struct Tracker {
     runs: Vec<TrackedRun>,
-    total_cost: f64,
-    done_cost: f64,
-    ended: usize,
+    rows: BTreeMap<String, TrackedRow>,
 }
 
 struct TrackedRun {
-    cost: f64,
+    row: String,
     /// Progress from 0 to 1.
     fraction: f64,
     began_at: Instant,
@@ -22,19 +21,29 @@ struct TrackedRun {
     cluster_time: Option<Duration>,
 }
 
-impl Tracker {
-    pub(super) fn new(tasks: &[Task<'_>]) -> Self {
-        let mut runs = Vec::new();
-        for task in tasks {
-            runs.push(TrackedRun {
-                cost: task.cost(),
-                fraction: 0.0,
-                began_at: Instant::now(),
-                cluster_time: None,
-            });
-        }
+/// Runs that differ only in their seed, and so take about equally long.
+#[derive(Default)]
+struct TrackedRow {
+    /// The predicted cost of one run.
+    cost: f64,
+    runs: usize,
+    /// The sum of the runs' fractions.
+    done: f64,
+    ended: usize,
+    /// The total time of those that have ended.
+    took: Duration,
+}
 
-        Self { total_cost: runs.iter().map(|run| run.cost).sum(), done_cost: 0.0, runs, ended: 0 }
+impl Tracker {
+    /// Takes the row name and predicted cost of each run.
+    pub(super) fn new(planned: impl Iterator<Item = (String, f64)>) -> Self {
+        let mut runs = Vec::new();
+        let mut rows = BTreeMap::new();
+        for (row, cost) in planned {
+            rows.entry(row.clone()).or_insert(TrackedRow { cost, ..TrackedRow::default() }).runs += 1;
+            runs.push(TrackedRun { row, fraction: 0.0, began_at: Instant::now(), cluster_time: None });
+        }
+        Self { runs, rows }
     }
 
     pub(super) fn start(&mut self, position: usize) {
@@ -51,23 +60,52 @@ impl Tracker {
 
     /// Records the fraction of a run that is done.
     pub(super) fn advance(&mut self, position: usize, fraction: f64) {
-        let run = &mut self.runs[position];
-        self.done_cost += run.cost * (fraction - run.fraction);
-        run.fraction = fraction;
+        let before = std::mem::replace(&mut self.runs[position].fraction, fraction);
+        self.row(position).done += fraction - before;
     }
 
-    /// Returns how long the run took.
-    pub(super) fn end(&mut self, position: usize) -> Duration {
+    pub(super) fn end(&mut self, position: usize, now: Instant) {
         self.advance(position, 1.0);
-        self.ended += 1;
-        self.runs[position].began_at.elapsed()
+        let took = now - self.runs[position].began_at;
+        let row = self.row(position);
+        row.ended += 1;
+        row.took += took;
     }
 
-    pub(super) const fn ended(&self) -> usize {
-        self.ended
+    fn row(&mut self, position: usize) -> &mut TrackedRow {
+        self.rows.get_mut(&self.runs[position].row).expect("every run has a row")
     }
 
+    pub(super) fn ended(&self) -> usize {
+        self.rows.values().map(|row| row.ended).sum()
+    }
+
+    /// Weights each row by the time that its runs have taken, or else by its predicted cost.
     pub(super) fn fraction_done(&self) -> f64 {
-        self.done_cost / self.total_cost
+        let ended_cost: f64 = self.rows.values().map(|row| row.cost * row.ended as f64).sum();
+        let took: Duration = self.rows.values().map(|row| row.took).sum();
+        let weight = |row: &TrackedRow| match row.ended {
+            0 => row.cost,
+            ended => ended_cost * row.took.div_duration_f64(took) / ended as f64,
+        };
+
+        let done: f64 = self.rows.values().map(|row| weight(row) * row.done).sum();
+        let total: f64 = self.rows.values().map(|row| weight(row) * row.runs as f64).sum();
+        done / total
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn measured_times_replace_wrong_predictions() {
+        let mut tracker =
+            Tracker::new(["slow", "fast", "slow", "fast"].into_iter().map(|row| (row.into(), 1.0)));
+        for (position, seconds) in [9, 1, 9].into_iter().enumerate() {
+            tracker.end(position, tracker.runs[position].began_at + Duration::from_secs(seconds));
+        }
+        assert!((tracker.fraction_done() - 19.0 / 20.0).abs() < 1e-9);
     }
 }
