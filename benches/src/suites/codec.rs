@@ -63,14 +63,14 @@ fn patches() -> [Benchmark; 2] {
         Benchmark::new("patch/encode 1 kB", || {
             let (base, value) = edited_value();
             move || {
-                patch::encode(black_box(&base), &value, &mut patch::CostSinceBase::default())
+                patch::encode(black_box(&base), &value, &patch::CostSinceBase::default())
                     .expect("a small edit")
             }
         }),
         Benchmark::new("patch/decode 1 kB", || {
             let (base, value) = edited_value();
             let (_, patch) =
-                patch::encode(&base, &value, &mut patch::CostSinceBase::default()).expect("a small edit");
+                patch::encode(&base, &value, &patch::CostSinceBase::default()).expect("a small edit");
             move || patch::decode(black_box(&base), &patch).expect("the same base")
         }),
     ]

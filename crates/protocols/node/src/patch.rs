@@ -44,14 +44,27 @@ thread_local! {
 pub struct CostSinceBase {
     patches: usize,
     bytes: usize,
+    largest_bytes: usize,
+    last_round: Option<u64>,
 }
 
-/// Returns the key and content of a patch from `base` to `value` and adds it to `cost`, unless the value should
-/// become the new base.
+impl CostSinceBase {
+    /// Counts one patch per gossip round, since the others are superseded before they are sent. Each counts as
+    /// much as the largest so far, or patches that merely vary in size would seem to grow.
+    pub(crate) fn add(&mut self, patch_bytes: usize, round: u64) {
+        self.largest_bytes = self.largest_bytes.max(patch_bytes);
+        if self.last_round.replace(round) != Some(round) {
+            self.patches += 1;
+            self.bytes += self.largest_bytes;
+        }
+    }
+}
+
+/// Returns the key and content of a patch from `base` to `value`, unless the value should become the new base.
 ///
 /// Patches grow as the changes add up. The mean cost per write, counting the base, falls until a patch exceeds
 /// it, so that is the best time to start over.
-pub fn encode(base: &Entry, value: &[u8], cost: &mut CostSinceBase) -> Option<(Key, Value)> {
+pub fn encode(base: &Entry, value: &[u8], cost: &CostSinceBase) -> Option<(Key, Value)> {
     if !can_patch(base, value.len()) {
         return None;
     }
@@ -62,13 +75,8 @@ pub fn encode(base: &Entry, value: &[u8], cost: &mut CostSinceBase) -> Option<(K
 
     let bytes_min_for_mean = (patch.len() * (1 + cost.patches)).saturating_sub(cost.bytes);
     let whole_bytes_min = bytes_min_for_mean.max(GAIN_MIN * patch.len());
-    if value.len() < whole_bytes_min || compress(value, &[])?.len() < whole_bytes_min {
-        return None;
-    }
-
-    cost.patches += 1;
-    cost.bytes += patch.len();
-    Some((format!("{}{SUFFIX}", base.key).into(), patch.into()))
+    let pays_off = value.len() >= whole_bytes_min && compress(value, &[])?.len() >= whole_bytes_min;
+    pays_off.then(|| (format!("{}{SUFFIX}", base.key).into(), patch.into()))
 }
 
 /// Applies an untrusted patch. Returns `None` if it is malformed or has another base.
@@ -171,20 +179,26 @@ mod tests {
             let mut new = old.clone();
             new.splice(at..at + removed, inserted);
 
-            let (_, patch) = encode(&base(7, &old), &new, &mut CostSinceBase::default()).expect("a small patch");
+            let (_, patch) = encode(&base(7, &old), &new, &CostSinceBase::default()).expect("a small patch");
             prop_assert_eq!(decode(&base(7, &old), &patch), Some(new.into()));
             prop_assert_eq!(decode(&base(8, &old), &patch), None);
         }
     }
 
-    /// With patches of g, 2g, 3g, ... bytes and a base of B bytes, the best cycle has √(2B/g) writes.
+    /// If patches grow by g bytes per round and the base has B bytes, the best cycle has √(2B/g) rounds.
     #[test]
     fn growing_patches_are_rebased_when_the_mean_cost_is_lowest() {
         let noise: Vec<u8> = (0..20_000).map(|index| rumormill_protocol::mix(index) as u8).collect();
         let base = base(7, &noise[..10_000]);
-        let mut cost = CostSinceBase::default();
-        let cycle = (1..).find(|write| encode(&base, &noise[..10_000 + 2 * write], &mut cost).is_none());
-        assert!(matches!(cycle, Some(95..=105)), "{cycle:?}");
+        for (writes_per_round, best) in [(1, 100), (16, 400)] {
+            let mut cost = CostSinceBase::default();
+            let mut writes = 1;
+            while let Some((_, patch)) = encode(&base, &noise[..10_000 + 2 * writes], &cost) {
+                cost.add(patch.len(), writes as u64 / writes_per_round);
+                writes += 1;
+            }
+            assert!(writes.abs_diff(best) <= best / 10, "{writes}");
+        }
     }
 
     #[test]

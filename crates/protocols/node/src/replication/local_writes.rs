@@ -119,7 +119,12 @@ impl Replication {
         let deletes = value.is_none();
         self.note_inheritance(cx, &key, deletes);
         let entry = match value {
-            Some(value) if cx.config.patches => self.replica.store.write_or_patch(me, floor, key, value),
+            Some(value) if cx.config.patches => {
+                let interval =
+                    if self.replica.is_periodic { cx.config.sync_interval } else { cx.config.batch_interval };
+                let round = cx.now.nanos() / (interval.as_nanos() as u64).max(1);
+                self.replica.store.write_or_patch(me, floor, key, value, round)
+            }
             Some(value) => self.replica.store.write(me, floor, key, value),
             None => self.replica.store.delete(me, floor, key),
         };

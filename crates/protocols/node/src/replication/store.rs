@@ -260,13 +260,15 @@ impl NodeStore {
         self.append(writer, floor, key, value, false)
     }
 
-    /// Like [`write`](Self::write), but writes a patch if that pays off.
+    /// Like [`write`](Self::write), but writes a patch if that pays off. Writes with the same `round` are
+    /// sent together.
     pub(crate) fn write_or_patch(
         &mut self,
         writer: NodeId,
         floor: u64,
         key: Key,
         value: Value,
+        round: u64,
     ) -> Option<Entry> {
         let latest = self.state.latest(writer, &key);
         // A base from before a restart may have been superseded without our knowledge. Patches count toward
@@ -274,8 +276,9 @@ impl NodeStore {
         let base = latest.filter(|base| base.dot.counter > floor && self.key_count(writer) < MAX_KEYS / 2);
 
         let mut cost = self.patch_costs.remove(&key).unwrap_or_default();
-        let patch = base.and_then(|base| patch::encode(base, &value, &mut cost));
-        if patch.is_some() {
+        let patch = base.and_then(|base| patch::encode(base, &value, &cost));
+        if let Some((_, patch)) = &patch {
+            cost.add(patch.len(), round);
             self.patch_costs.insert(key.clone(), cost);
         }
 

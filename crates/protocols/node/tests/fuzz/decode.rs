@@ -50,7 +50,7 @@ pub(crate) fn decode(bytes: &[u8]) {
 /// Treats `bytes` as a hostile patch, and then as a new value.
 fn check_patches(base: &Entry, bytes: &[u8]) {
     assert!(patch::decode(base, bytes).is_none_or(|value| value.len() <= 2 * base.value.len()));
-    if let Some((_, patch)) = patch::encode(base, bytes, &mut patch::CostSinceBase::default()) {
+    if let Some((_, patch)) = patch::encode(base, bytes, &patch::CostSinceBase::default()) {
         assert_eq!(patch::decode(base, &patch).as_deref(), Some(bytes));
     }
 }

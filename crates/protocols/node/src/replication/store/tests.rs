@@ -46,8 +46,12 @@ proptest! {
 
         let mut seen = BTreeMap::new();
         for (number, (key, has_patch, turn)) in (0_u8..).zip(steps) {
-            let write = if has_patch { NodeStore::write_or_patch } else { NodeStore::write };
-            write(&mut writer, NodeId(0), 0, key.to_string().into(), (0..200).chain([number]).collect());
+            let value = (0..200).chain([number]).collect();
+            if has_patch {
+                writer.write_or_patch(NodeId(0), 0, key.to_string().into(), value, number.into());
+            } else {
+                writer.write(NodeId(0), 0, key.to_string().into(), value);
+            }
             let log = writer.log(NodeId(0));
             let missing = &log[log.partition_point(|entry| entry.dot.counter <= reader.version(NodeId(0)))..];
             reader.apply(&missing[..usize::from(turn == 0)]);
