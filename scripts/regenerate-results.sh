@@ -29,8 +29,8 @@ epidemics 1 rounds of push and push-pull with three kinds of calls
 papers 6 the published experiments in scenarios/papers (needs the iroh feature)
 backends 3 the same scenario in virtual time and on real nodes
 real-10000 6 10,000 real nodes with delta sync (needs 10,100 open files)
-real-10000-per-node 8 the same for 10 s, with one write per node per minute (needs 5 GB of memory)
-sim-100000 11 100,000 simulated nodes with delta and delta-tree (needs 6 GB of memory)
+real-10000-per-node 4 the same for 10 s, with one write per node per minute (needs 5 GB of memory)
+sim-100000 8 100,000 simulated nodes with delta and delta-tree (needs 5 GB of memory)
 hosts-10000 3 10,000 idle nodes on four test hosts vs. the simulation (needs root and sshd)
 hosts-writes 2 the default workload and crashes on four test hosts vs. the simulation (needs root and sshd)
 hosts-compare 7 compare with 40 nodes on four test hosts vs. one process (needs root and sshd)

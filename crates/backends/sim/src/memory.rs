@@ -10,7 +10,7 @@ use crate::Sim;
 const PROCESS_BYTES: f64 = 35e6;
 
 /// Additional memory of a node in a cluster with writes, measured with 10,000 to 100,000 nodes.
-const WRITING_BYTES: f64 = 16e3;
+const WRITING_BYTES: f64 = 7e3;
 
 /// The same with faults or churn, after which nodes replace their neighbors and catch up.
 const RECOVERING_BYTES: f64 = 35e3;

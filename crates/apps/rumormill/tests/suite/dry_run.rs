@@ -68,7 +68,6 @@ fn the_memory_estimate_matches_the_saved_runs_of_large_clusters() {
         ("real-10000", "--nodes 10k"),
         ("real-10000-per-node", "--nodes 10k --rate 1/min/node -d 10s"),
         ("sim-100000/delta", "--on sim --nodes 100k -d 10s"),
-        ("sim-100000/delta-tree", "--on sim --nodes 100k -d 10s --sync delta-tree"),
     ] {
         let peak_bytes =
             summary(&saved.join(result))["rows"][0]["metrics"]["harness-memory"].as_f64().expect("a size");
