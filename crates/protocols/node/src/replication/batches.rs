@@ -1,5 +1,7 @@
 //! Helpers for splitting digests and writes into messages.
 
+use std::ops::Range;
+
 use rumormill_protocol::{Entry, NodeId};
 
 use super::store::{NodeStore, VersionList, split_versions};
@@ -13,19 +15,19 @@ const CONTEXT_DOT_BYTES: usize = 24;
 /// Returns the store's digest, split into message-sized parts.
 pub(super) fn digests(store: &NodeStore) -> Vec<Digest> {
     let versions = store.state().version_vector(NodeId(0), NodeId(u32::MAX));
-    let parts = split_versions(&versions);
-    parts
-        .map(|(writers, part)| Digest {
-            first: writers.start.0,
-            end: writers.end.0,
-            versions: part.to_vec().into(),
-        })
-        .collect()
+    split_versions(&versions).map(|(writers, part)| digest((writers, part.to_vec().into()))).collect()
+}
+
+fn digest((writers, versions): (Range<NodeId>, VersionList)) -> Digest {
+    Digest { first: writers.start.0, end: writers.end.0, versions }
 }
 
 /// Like [`digests`], but shares the in-memory state instead of copying it if possible.
 pub(crate) fn shared_digests(store: &NodeStore) -> Vec<Digest> {
-    VersionList::shared_parts(store.state()).unwrap_or_else(|| digests(store))
+    match VersionList::shared_parts(store.state()) {
+        Some(parts) => parts.into_iter().map(digest).collect(),
+        None => digests(store),
+    }
 }
 
 /// Approximate encoded size of a write, in bytes.

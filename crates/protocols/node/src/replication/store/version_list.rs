@@ -18,7 +18,7 @@ use crate::{
         limits::{COUNTER_BITS, MAX_DIGEST_ENTRIES},
         mix2,
     },
-    wire::{Digest, IdEncoding, encode_writer_ranges},
+    wire::{IdEncoding, encode_writer_ranges},
 };
 
 /// Number of random states averaged to estimate a compressed size.
@@ -46,7 +46,7 @@ enum Source {
 
 impl VersionList {
     /// Splits a state's digest where that of its warm boot is split, unless new writers would overfill a part.
-    pub(crate) fn shared_parts(state: &Snapshot) -> Option<Vec<Digest>> {
+    pub(crate) fn shared_parts(state: &Snapshot) -> Option<Vec<(Range<NodeId>, Self)>> {
         let at_boot = state.boot().map_or(&[][..], |boot| boot.digest());
         let share = |part: u32| {
             let Range { start, end } = writers_of(state, part);
@@ -56,11 +56,7 @@ impl VersionList {
             let mut added = state.changed_logs(start, end).filter(|(writer, _)| is_new(*writer));
 
             let fits = added.size_hint().1.is_some_and(|most| most <= room) || added.nth(room).is_none();
-            fits.then(|| Digest {
-                first: start.0,
-                end: end.0,
-                versions: Self(Source::Shared(state.clone(), part)),
-            })
+            fits.then(|| (start..end, Self(Source::Shared(state.clone(), part))))
         };
         (0..at_boot.len().max(1) as u32).map(share).collect()
     }

@@ -7,8 +7,9 @@ use rumormill_protocol::{Contact, Dot, Entry, NodeId, Random, WarmBoot, Wire, Wr
 
 use super::{compression::compressed, write::Writer};
 use crate::{
-    StatePage, VersionList,
+    StatePage,
     config::Compression,
+    replication::shared_digests,
     replication::store::{NodeStore, WarmBootState},
     wire::{Body, IdEncoding, Message},
 };
@@ -254,7 +255,7 @@ fn digests(nodes: u32, step: u32, past_writes: u32, writes: u32) -> Sums {
         let writer = NodeId(random.random_range(0..writers) * step);
         store.write(writer, 0, "k0".into(), [].into()).expect("a new write");
         if write % (writes / 40) == 0 {
-            let digest = VersionList::shared_parts(store.state()).expect("no new writers").remove(0);
+            let digest = shared_digests(&store).remove(0);
             sums.add(IdEncoding::Indexed(nodes), Body::Digest(digest));
         }
     }
