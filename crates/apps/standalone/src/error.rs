@@ -93,12 +93,8 @@ pub enum WriteError {
     /// The node's values would exceed its quota.
     #[error("this node has reached its limit of 8 MiB of values")]
     Full,
-    /// The node has too many keys and tombstones. It can only collect tombstones while it is sure to know all
-    /// of its keys.
-    #[error(
-        "this node has reached its limit of 65,536 keys, which includes deleted keys (tombstones) after a \
-         restart; reuse the names of deleted keys"
-    )]
+    /// The node has too many keys and tombstones.
+    #[error("this node has reached its limit of 65,536 keys, which includes uncollected tombstones")]
     TooManyKeys,
     /// The node has yet to join the cluster and catch up. See [`Node::ready`](crate::Node::ready).
     #[error("the node is still joining the cluster and catching up")]

@@ -10,7 +10,7 @@ use rumormill_protocol::{Entry, Key, is_multi_writer};
 
 use super::{
     Replication,
-    store::{MAX_KEYS, MAX_LISTED_KEYS, Scope},
+    store::{MAX_KEYS, MAX_LISTED_KEYS, NodeStore, Scope},
 };
 use crate::{
     node::{Context, Stage},
@@ -71,7 +71,7 @@ impl Replication {
 
         // A node that hasn't found its cluster has recovered nothing. Otherwise, a marker has to outweigh its
         // list of the kept tombstones.
-        let is_lost = floor > 0 && (cx.stage == Stage::Joining || cx.reconnect.has_unknown_seed(&cx.members));
+        let is_lost = floor > 0 && !has_found_cluster(store, cx);
         let limit = if is_lost { MAX_KEPT } else { kept.len() / 2 };
         let free_keys = MAX_KEYS.saturating_sub(store.key_count(me));
         let is_due = collectable.len() > limit.min(free_keys).max(MAX_COLLECTABLE);
@@ -116,6 +116,14 @@ impl Replication {
             }
         }
     }
+}
+
+/// Whether a restarted node has reached more than other nodes that have also forgotten everything.
+fn has_found_cluster(store: &NodeStore, cx: &Context) -> bool {
+    let [mut recovered, _] = store.state().view(cx.start.me).split_at(cx.counter_floor());
+    let has_witness = recovered.next().is_some()
+        || cx.members.iter().any(|member| cx.members.state(member).generation() == 0);
+    has_witness && cx.stage == Stage::Running && !cx.reconnect.has_unknown_seed(&cx.members)
 }
 
 fn is_tombstone(entry: &Entry) -> bool {
