@@ -537,7 +537,7 @@ def mismatch(lab):
 
 @case
 def sessions(lab):
-    """Tombstones are collected until the first restart. After that, the error names them."""
+    """Tombstones don't fill the quota, before or after a restart."""
     lab.form(2)
     requests = [(method, f"s{key}") for key in range(66_000) for method in ("PUT", "DELETE")]
     require(set(lab.pipeline(1, requests)) == {204}, "generation 0 ran out of keys")
@@ -546,9 +546,10 @@ def sessions(lab):
 
     lab[1].kill()
     lab.rejoin(1)
-    lab.pipeline(1, requests)
+    for prefix in "tuv":
+        statuses = lab.pipeline(1, [(method, prefix + key) for method, key in requests])
+        require(set(statuses) == {204}, "generation 1 ran out of keys")
     print(f"CPU time: {before:.1f} s in generation 0, {lab[1].cpu_seconds():.1f} s in generation 1")
-    lab.expect_rejection(1, 507, "deleted keys")
     lab.put(1, "s0")
 
 

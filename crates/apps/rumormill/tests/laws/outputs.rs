@@ -90,7 +90,7 @@ pub(crate) fn outputs_agree(outcome: &Outcome, summary: &Value) -> TestCaseResul
 
     // The page has each figure in a card, a chart or a table. The terminal may drop columns, but says so.
     let page = html.split("<script").next().unwrap_or_default();
-    let is_complete = !terminal.contains("Only in the report");
+    let is_complete = !terminal.replace('\n', " ").contains("Only in the report");
     for cells in tables(&markdown).iter().flat_map(|table| &table[1..]) {
         let figures = cells[1..].iter().filter_map(|cell| cell.split(" ±").next());
         for figure in figures.filter(|figure| figure.ends_with(['s', '!'])) {

@@ -314,7 +314,8 @@ fn the_sustained_rate_holds_for_minutes_and_only_a_wasteful_strategy_is_a_regres
 fn the_sustained_rate_holds_for_minutes_on_a_lossy_link() {
     let dir = dir();
     let network = "--set network.rate=500kbit --set network.loss=2% --set network.latency=40ms";
-    let variant = load(dir.path(), &format!("--on sim -n 10 {network} --rate 15 --max-rate 15"), 0);
+    let search = "--rate 15 --max-rate 15 --threshold convergence-p99<=1s";
+    let variant = load(dir.path(), &format!("--on sim -n 10 {network} {search}"), 0);
     let rate = number(&variant["sustained"]);
     assert!((10.0..=13.0).contains(&rate), "{variant:#}");
 

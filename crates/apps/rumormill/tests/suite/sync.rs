@@ -145,7 +145,7 @@ fn every_sync_setting_changes_the_events_or_is_reported_or_rejected() {
         cluster = { nodes = 14, keys_per_node = 4 }
         zones = [{ name = 'a', nodes = '50%' }, { name = 'b', nodes = '50%' }]
         network = { latency = '5ms', jitter = '3ms' }
-        workload = { values = 'json', writes_per_second = 150 }
+        workload = { values = 'json', writes_per_second = 90 }
         phases = { warm_up = '1s', measure = '12s', cool_down = '2s' }
         fault = [{ at = '0s', kind = 'crash', nodes = 1 }, { at = '2s', kind = 'join_storm', nodes = 2 }]";
     const CHANGES: [&str; 11] = [
