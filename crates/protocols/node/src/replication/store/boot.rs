@@ -36,7 +36,9 @@ pub(crate) struct WarmBootState {
     pages: OnceLock<Vec<WarmBootPage>>,
     /// Maximum encoded size of each log, indexed by writer.
     log_bytes_max: OnceLock<Vec<usize>>,
-    /// The versions of all writers.
+    /// The versions of all writers, indexed by writer.
+    versions: OnceLock<Vec<(NodeId, u64)>>,
+    /// The nonzero versions, split into messages.
     digest: OnceLock<Vec<WarmBootVersions>>,
     items: OnceLock<Arc<WarmBootItems>>,
 }
@@ -72,6 +74,7 @@ impl WarmBootState {
             logs,
             pages: OnceLock::new(),
             log_bytes_max: OnceLock::new(),
+            versions: OnceLock::new(),
             digest: OnceLock::new(),
             items: OnceLock::new(),
         }
@@ -97,6 +100,10 @@ impl WarmBootState {
 
     pub(super) fn items(&self) -> Arc<WarmBootItems> {
         Arc::clone(self.items.get_or_init(|| Arc::new(WarmBootItems::new(&self.warm.entries))))
+    }
+
+    pub(super) fn versions(&self) -> &[(NodeId, u64)] {
+        self.versions.get_or_init(|| (0..).map(NodeId).zip(self.logs.iter().map(|log| log.version)).collect())
     }
 
     pub(crate) fn digest(&self) -> &[WarmBootVersions] {

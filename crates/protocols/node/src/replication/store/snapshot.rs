@@ -101,9 +101,9 @@ impl Snapshot {
 
     /// Returns the versions of writers in `first..end`, sorted by writer.
     pub(crate) fn version_vector(&self, first: NodeId, end: NodeId) -> Vec<(NodeId, u64)> {
-        let boot = self.boot.as_ref().and_then(|boot| boot.logs.get(first.index()..)).unwrap_or_default();
-        let mut versions: Vec<_> =
-            (first.0..end.0).zip(boot).map(|(writer, log)| (NodeId(writer), log.version)).collect();
+        let boot =
+            self.boot.as_ref().and_then(|boot| boot.versions().get(first.index()..)).unwrap_or_default();
+        let mut versions = boot[..boot.len().min(end.index().saturating_sub(first.index()))].to_vec();
         for (writer, log) in self.changed_logs(first, end) {
             match writer.index() - first.index() {
                 index if index < boot.len() => versions[index].1 = log.version(),
