@@ -348,6 +348,10 @@ impl View for Cassandra {
         self.writes.version(writer)
     }
 
+    fn stored_bytes(&self, writer: NodeId) -> Option<usize> {
+        Some(self.writes.value_bytes(writer))
+    }
+
     fn stored_state(&self) -> Option<StoredState<'_>> {
         Some(self.writes.stored_state())
     }

@@ -56,10 +56,6 @@ impl Moments {
 /// Detects drift in the state size of always-up nodes, given the number of writes in the phase.
 pub(crate) fn of_state(traffic: &Traffic<'_>, truth: &GroundTruth, writes: u64) -> Option<Drift> {
     let scenario = traffic.scenario;
-    if scenario.owner_count() == 0 {
-        return None;
-    }
-
     let mut before = Moments::default();
     let mut after = Moments::default();
     let pairs = traffic.before.snapshot.nodes.iter().zip(&traffic.after.snapshot.nodes);
@@ -73,6 +69,14 @@ pub(crate) fn of_state(traffic: &Traffic<'_>, truth: &GroundTruth, writes: u64) 
     }
     let from_bytes = before.mean()?;
     let to_bytes = after.mean()?;
+
+    // Nodes that start empty always grow, which only matters if they keep resending their values.
+    let resent_bytes = (to_bytes - from_bytes) * traffic.messages(MessageCategory::Delta) as f64;
+    let wire_bytes: u64 =
+        traffic.counters_by_node.iter().map(|node| node.wire_bytes(scenario.network.ip)).sum();
+    if scenario.owner_count() == 0 && resent_bytes <= CHANGE_MIN * wire_bytes as f64 {
+        return None;
+    }
 
     // Each replaced value adds the difference of two random sizes.
     let replaced = (writes as f64).min(scenario.stored_data().keys as f64);

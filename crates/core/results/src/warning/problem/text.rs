@@ -533,8 +533,8 @@ const fn state_hint(trace_starts_empty: Option<bool>) -> &'static str {
         }
         Some(false) => "Measure a later or shorter part of the trace with --from and --duration.",
         None => {
-            "Use --value-size to make initial and written values the same size. With deletes or hot keys, \
-             increase phases.warm_up."
+            "Use --value-size to make initial and written values the same size. With deletes, hot keys \
+             or an empty initial state, increase phases.warm_up."
         }
     }
 }
