@@ -1,6 +1,6 @@
 //! `diff --across KEY=A,B`: compares two settings within one result.
 
-use anyhow::{bail, ensure};
+use rumormill_protocol::Error;
 use rumormill_results::{Labels, format::distinct};
 
 use crate::{ComparedPoint, Sides};
@@ -16,22 +16,21 @@ const VARIANT: &str = "variant";
 pub fn split_by_setting(
     points: &[ComparedPoint],
     settings: &str,
-) -> anyhow::Result<Sides<Vec<ComparedPoint>>> {
+) -> Result<Sides<Vec<ComparedPoint>>, Error> {
     let (key, values) = settings.split_once('=').unwrap_or_default();
     let Some((old_value, new_value)) = values.split_once(',').filter(|(_, rest)| !rest.contains(',')) else {
-        bail!(
-            "expected a key and exactly two values\nhint: for example, `--across node.sync=rumor,delta-tree`"
-        );
+        return Err(Error::input("expected a key and exactly two values")
+            .hint("for example, `--across node.sync=rumor,delta-tree`"));
     };
 
     let mut old = side(points, key, old_value, values)?;
     let mut new = side(points, key, new_value, values)?;
     old.retain(|point| new.iter().any(|other| other.name == point.name));
     new.retain(|point| old.iter().any(|other| other.name == point.name));
-    ensure!(
-        !old.is_empty(),
-        "no two finished runs differ only in `{key}`\nhint: to finish the sweep, repeat `run` or `compare` with `--resume`"
-    );
+    if old.is_empty() {
+        return Err(Error::input(format!("no two finished runs differ only in `{key}`"))
+            .hint("to finish the sweep, repeat `run` or `compare` with `--resume`"));
+    }
 
     // Variants can be named after the compared setting, so give both sides the same name.
     if let Some((old_name, new_name)) = only_variant(&old).zip(only_variant(&new)) {
@@ -49,7 +48,7 @@ fn side(
     key: &str,
     value: &str,
     both_values: &str,
-) -> anyhow::Result<Vec<ComparedPoint>> {
+) -> Result<Vec<ComparedPoint>, Error> {
     let mut side = Vec::new();
     for point in points {
         side.extend(match point.point.find(key, value) {
@@ -65,15 +64,14 @@ fn side(
         });
     }
 
-    ensure!(
-        !side.is_empty(),
-        "no finished run has `{key}={value}`\nhint: the result has {}",
-        choices(points)
-    );
-    ensure!(
-        key != "protocol" || only_variant(&side).is_some(),
-        "`{value}` has several strategies\nhint: choose two rows with `--across variant=A,B`"
-    );
+    if side.is_empty() {
+        return Err(Error::input(format!("no finished run has `{key}={value}`"))
+            .hint(format!("the result has {}", choices(points))));
+    }
+    if !(key != "protocol" || only_variant(&side).is_some()) {
+        return Err(Error::input(format!("`{value}` has several strategies"))
+            .hint("choose two rows with `--across variant=A,B`"));
+    }
     Ok(side)
 }
 

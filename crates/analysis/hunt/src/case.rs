@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use rumormill_protocol::ProtocolCapabilities;
-use rumormill_scenario::{Direction, Fault, Scenario, ScenarioBuilder, ScenarioError};
+use rumormill_protocol::{Error, ProtocolCapabilities};
+use rumormill_scenario::{Direction, Fault, Scenario, ScenarioBuilder};
 
 use crate::fault_space::{FAULT_DURATIONS_SECONDS, all_durations};
 
@@ -207,7 +207,7 @@ impl TestCase {
         &self,
         base: &ScenarioBuilder,
         capabilities: &ProtocolCapabilities,
-    ) -> Result<ScenarioBuilder, ScenarioError> {
+    ) -> Result<ScenarioBuilder, Error> {
         let mut builder = base.clone();
         let faults_end = self.faults_end();
         let period = period(capabilities);
@@ -235,7 +235,7 @@ impl TestCase {
         &self,
         base: &ScenarioBuilder,
         capabilities: &ProtocolCapabilities,
-    ) -> Result<Scenario, ScenarioError> {
+    ) -> Result<Scenario, Error> {
         self.builder(base, capabilities)?.finish()
     }
 }

@@ -4,8 +4,7 @@
 
 use std::time::Duration;
 
-use rumormill_harness::Error;
-use rumormill_protocol::{RuntimeFailureKind, units};
+use rumormill_protocol::{Error, RuntimeFailureKind, units};
 use rumormill_results::{Anomaly, Run};
 use rumormill_scenario::Scenario;
 
@@ -14,7 +13,7 @@ use crate::{
     case::TestCase,
     describe,
     evidence::{SEEDS, ViolationRate},
-    runner::{RunId, RunPurpose, TestedRun, TrialRunner},
+    runner::{RunId, RunPurpose, TestedRun, TrialRunner, library_failure},
 };
 
 /// The longest false positive is mentioned if it exceeds the median by this factor.
@@ -86,7 +85,9 @@ impl Counterexample {
         let mut case = self.case.clone();
         let mut consequence = invariant.describe_violation(&case);
 
-        if let Some(failure) = self.failing_runs(runner).next().and_then(|(_, run)| run.failure.as_ref()) {
+        if let Some(failure) =
+            self.failing_runs(runner).next().and_then(|(_, run)| library_failure(run.failure.as_ref()?))
+        {
             consequence = match &failure.kind {
                 RuntimeFailureKind::Crash(Some(status)) => format!("the library crashes ({status})"),
                 RuntimeFailureKind::Hang => "the library hangs".to_owned(),

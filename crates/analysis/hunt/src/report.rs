@@ -4,8 +4,8 @@
 
 use std::{collections::BTreeSet, fmt, time::Duration};
 
-use rumormill_harness::Error;
 use rumormill_protocol::{
+    Error,
     text::{WIDTH, list, paragraph},
     units,
 };

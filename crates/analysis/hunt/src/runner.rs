@@ -10,8 +10,8 @@ use std::{
     },
 };
 
-use rumormill_harness::{Error, Interrupted, Registry, SpecialNodes, Variant};
-use rumormill_protocol::{ProtocolCapabilities, RuntimeFailure, RuntimeFailureKind, Time};
+use rumormill_harness::{Interrupted, Registry, SpecialNodes, Variant};
+use rumormill_protocol::{Error, ErrorKind, ProtocolCapabilities, RuntimeFailure, RuntimeFailureKind, Time};
 use rumormill_results::Run;
 use rumormill_scenario::ScenarioBuilder;
 use rumormill_sim::simulate_each;
@@ -109,7 +109,7 @@ pub(crate) struct TestedRun {
     /// The longest time for which a live node was considered dead, in microseconds.
     pub(crate) false_positive_us: u64,
     /// Why the library could not finish the run.
-    pub(crate) failure: Option<RuntimeFailure>,
+    pub(crate) failure: Option<Error>,
 }
 
 impl TrialRunner<'_> {
@@ -169,7 +169,8 @@ impl TrialRunner<'_> {
 
         let mut outcome = Ok(());
         simulate_each(&variants, &interrupted, |number, run| {
-            if matches!(&run, Err(Error::Library(failure)) if failure.kind == RuntimeFailureKind::Hang) {
+            if matches!(&run, Err(Error { kind: ErrorKind::Library(failure), .. }) if failure.kind == RuntimeFailureKind::Hang)
+            {
                 has_hung.store(true, Ordering::Relaxed);
             }
             if let Err(halt) = self.record(ids[number], run) {
@@ -180,7 +181,7 @@ impl TrialRunner<'_> {
     }
 
     fn record(&mut self, id: RunId, run: Result<Run, Error>) -> Result<(), StopReason> {
-        let failure = match run {
+        let error = match run {
             Ok(variant) => {
                 let required_writes = self.tested[id.case_index].case.required_writes(&self.capabilities);
                 let violated =
@@ -190,10 +191,10 @@ impl TrialRunner<'_> {
                 self.tested[id.case_index].runs.insert(id, run);
                 return Ok(());
             }
-            Err(Error::Interrupted) => return Ok(()),
-            Err(Error::Library(failure)) if is_finding(&failure) => failure,
-            Err(error) => return Err(error.into()),
+            Err(error) if error.is_interrupted() => return Ok(()),
+            Err(error) => error,
         };
+        let Some(failure) = library_failure(&error).cloned() else { return Err(error.into()) };
 
         // A first hang is left unrecorded, so that `test` retries the run.
         let mut repeats = false;
@@ -206,7 +207,7 @@ impl TrialRunner<'_> {
             self.invariants.iter().map(|invariant| matches!(invariant, Invariant::Library)).collect();
         self.tested[id.case_index]
             .runs
-            .insert(id, TestedRun { violated, false_positive_us: 0, failure: Some(failure) });
+            .insert(id, TestedRun { violated, false_positive_us: 0, failure: Some(error) });
         if repeats { Err(StopReason::Hang(id)) } else { Ok(()) }
     }
 
@@ -284,7 +285,10 @@ impl TrialRunner<'_> {
     }
 }
 
-/// Whether a library failure counts as a finding. Startup failures and line protocol errors don't.
-pub(crate) fn is_finding(failure: &RuntimeFailure) -> bool {
-    failure.kind != RuntimeFailureKind::Unusable && failure.at > Time::ZERO
+/// The library failure behind an error, if it counts as a finding. Startup failures and line protocol errors don't.
+pub(crate) fn library_failure(error: &Error) -> Option<&RuntimeFailure> {
+    match &error.kind {
+        ErrorKind::Library(failure) if failure.at > Time::ZERO => Some(failure),
+        _ => None,
+    }
 }

@@ -8,8 +8,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rumormill_harness::{Error, Interrupted, Registry};
-use rumormill_protocol::{NodeKind, RuntimeFailureKind};
+use rumormill_harness::{Interrupted, Registry};
+use rumormill_protocol::{Error, NodeKind, RuntimeFailureKind};
 use rumormill_results::Run;
 use rumormill_scenario::{FaultKind, Fidelity, Scenario, ScenarioBuilder};
 use rumormill_sim::simulate_each;
@@ -22,7 +22,7 @@ use crate::{
     fault_space::FaultSpace,
     finding::Counterexample,
     plan::{self, CaseBatch, Stage},
-    runner::{RunPurpose, StopReason, TestedCase, TrialRunner, is_finding},
+    runner::{RunPurpose, StopReason, TestedCase, TrialRunner, library_failure},
     shrink::{simplifications, smaller_clusters},
 };
 
@@ -123,12 +123,12 @@ impl Hunt<'_> {
                     .hint("omit the option to test all that do"));
                 }
             }
-            Some(Err(Error::Library(first))) if is_finding(&first) => {
+            Some(Err(first)) if library_failure(&first).is_some() => {
                 invariants.clear();
                 failure = Some(first);
             }
-            Some(Err(Error::Interrupted)) | None => {}
-            Some(Err(error)) => return Err(error),
+            Some(Err(error)) if !error.is_interrupted() => return Err(error),
+            Some(Err(_)) | None => {}
         }
 
         if scenario.node.kind == NodeKind::Library {
@@ -163,7 +163,7 @@ impl Hunt<'_> {
 
         let fault_free = TestCase::new(sizes[0], Vec::new());
         let ended = match failure {
-            Some(failure) => search.repeat_first_run(&fault_free, Error::Library(failure)),
+            Some(failure) => search.repeat_first_run(&fault_free, failure),
             None => search.run_stages(&stages),
         };
         search.report(ended, &stages, &fault_free)
@@ -322,8 +322,8 @@ impl FaultSearch<'_> {
     }
 
     fn has_crashed(&self, case: &TestCase, purpose: RunPurpose) -> bool {
-        let mut failures = self.runner.runs(case, purpose).filter_map(|(_, run)| run.failure.as_ref());
-        failures.any(|failure| failure.kind != RuntimeFailureKind::Hang)
+        let failures = self.runner.runs(case, purpose).filter_map(|(_, run)| run.failure.as_ref());
+        failures.filter_map(library_failure).any(|failure| failure.kind != RuntimeFailureKind::Hang)
     }
 
     /// Accepts a library crash that was never examined, because its step was cut short or concerned another

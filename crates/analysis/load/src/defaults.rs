@@ -2,9 +2,8 @@
 
 use std::time::Duration;
 
-use rumormill_scenario::{
-    RUMORMILL, Scenario, ScenarioBuilder, ScenarioError, TYPICAL_CPU_PER_PACKET, Trace,
-};
+use rumormill_protocol::Error;
+use rumormill_scenario::{RUMORMILL, Scenario, ScenarioBuilder, TYPICAL_CPU_PER_PACKET, Trace};
 
 /// The size of a value in bytes.
 const WRITE_BYTES: usize = 1_000;
@@ -39,7 +38,7 @@ pub const STATE_KEYS: [&str; 2] = ["cluster.owners", "cluster.keys_per_node"];
 ///
 /// # Errors
 /// If the scenario is not valid.
-pub fn with_defaults(mut builder: ScenarioBuilder, has_full_state: bool) -> Result<Scenario, ScenarioError> {
+pub fn with_defaults(mut builder: ScenarioBuilder, has_full_state: bool) -> Result<Scenario, Error> {
     // Compressible values would hide the limit of a link.
     builder.set_defaults(&["workload.values=random", "cluster.age=1h"])?;
     builder.set_defaults(&["phases.cool_down=30s", "phases.crash_round=false"])?;

@@ -1,6 +1,7 @@
 //! Describes and validates a load test.
 
-use rumormill_harness::{Error, Registry, Variant};
+use rumormill_harness::{Registry, Variant};
+use rumormill_protocol::Error;
 use rumormill_results::{MetricGroup, Origin, Threshold, format::write_rate, metric};
 use rumormill_scenario::{WRITES_PER_SECOND_MAX, changed_settings};
 

@@ -1,7 +1,7 @@
 //! Measures and saves the steps of all variants.
 
-use rumormill_harness::{Error, Registry, Variant};
-use rumormill_protocol::Unit;
+use rumormill_harness::{Registry, Variant};
+use rumormill_protocol::{Error, Unit};
 use rumormill_results::{
     Invocation, LoadStep, Report, Run, Statistic, StepPurpose, Summary, SummaryBuilder,
     format::{write_rate, writes_per_second},
@@ -56,7 +56,7 @@ pub fn measure_and_save(
 
     let report = Report { summary: session.summary(), ..Report::default() };
     if report.summary.runs.iter().all(|run| run.verdict.is_none()) {
-        return Err(session.failure.unwrap_or(Error::Interrupted));
+        return Err(session.failure.unwrap_or_else(Error::interrupted));
     }
     let is_complete = session.tests.iter().all(|test| !test.verdict().unfinished);
     Ok(session.draft.finish(report, session.builder.histograms(), is_complete, session.failure))
@@ -103,7 +103,7 @@ impl Session<'_> {
 
         match self.measure(index, &trial) {
             Ok(()) => return true,
-            Err(Error::Interrupted) => {}
+            Err(error) if error.is_interrupted() => {}
             Err(error) => {
                 self.tests[index].has_failed = true;
                 self.failure.get_or_insert(error);
@@ -124,7 +124,7 @@ impl Session<'_> {
         self.progress.notify(&format!("{label}: {}", describe(&self.steps[row], &run)));
 
         let reasons: Vec<_> = run.verdict.reasons().map(|reason| reason.text.as_str()).collect();
-        let lost_host = run.has_lost_host().then(|| Error::Failed(reasons.join(" ")));
+        let lost_host = run.has_lost_host().then(|| Error::failed(reasons.join(" ")));
         let summary = self.summary();
         self.progress.update_summary(&summary);
         self.draft.checkpoint(&summary)?;

@@ -12,9 +12,10 @@ use std::sync::Arc;
 
 use fleet::{FleetOptions, VERSION};
 use rumormill_fleet::Processes;
-use rumormill_harness::{Backend, Error, Variant, cores};
+use rumormill_harness::{Backend, Variant, cores};
 use rumormill_local::{Capacity, Local};
 use rumormill_node::NodeSettings;
+use rumormill_protocol::Error;
 use rumormill_results::Point;
 use rumormill_scenario::{BackendKind, Matrix, REAL_FULL_STATE_NODES_MAX, Scenario};
 use rumormill_sim::Sim;

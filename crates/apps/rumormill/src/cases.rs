@@ -6,7 +6,8 @@ mod warm_up;
 use std::{collections::BTreeMap, path::Path};
 
 use clap::Args;
-use rumormill_harness::{Error, Registry, Variant, comparison};
+use rumormill_harness::{Registry, Variant, comparison};
+use rumormill_protocol::Error;
 use rumormill_results::{Metric, Point, Threshold, check_selector, metric};
 use rumormill_scenario::{Clock, Matrix, Scenario, ScenarioBuilder};
 
@@ -106,7 +107,7 @@ impl CaseOptions {
     ) -> Result<Vec<Variant>, Error> {
         let mut variants = Vec::new();
         for (case, point) in matrix.cases.iter().zip(Point::all(matrix)) {
-            let variant = self.variant(&case.scenario, registry).map_err(|error| error.at(&point))?;
+            let variant = self.variant(&case.scenario, registry).map_err(|error| point.locate(error))?;
             variants.push(Variant { point, ..variant });
         }
         name_external_code(&mut variants)?;
@@ -156,7 +157,7 @@ pub(crate) fn thresholds(variants: &[Variant]) -> Result<Vec<Threshold>, Error> 
     let thresholds = options::thresholds(&variants[0].scenario.thresholds, false)?;
     for threshold in &thresholds {
         let rows = variants.iter().map(|variant| (&variant.point, variant.name));
-        check_selector(threshold, threshold.selector(), rows).map_err(Error::input)?;
+        check_selector(threshold, threshold.selector(), rows)?;
 
         let mut selected =
             variants.iter().filter(|variant| variant.point.is_selected(variant.name, threshold.selector()));

@@ -19,7 +19,8 @@ use std::ffi::OsString;
 
 use clap::{ArgAction, Args, CommandFactory, FromArgMatches, Parser, Subcommand, error::ErrorKind};
 use rumormill_external::Purpose;
-use rumormill_harness::{Error, Registry};
+use rumormill_harness::Registry;
+use rumormill_protocol::Error;
 
 use crate::{
     backends::programs,
@@ -259,7 +260,7 @@ fn read(line: &[OsString], registry: &Registry) -> Result<Request, Error> {
             ErrorKind::MissingSubcommand | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => {
                 Ok(Request::Text(parser.render_help().to_string()))
             }
-            _ => Err(Error::input(suggestions::explain(&error, line, &parser, registry))),
+            _ => Err(suggestions::explain(&error, line, &parser, registry)),
         },
     }
 }

@@ -1,8 +1,8 @@
 //! `--dry-run`: shows what a command would run and what that needs.
 
-use rumormill_harness::{Error, Registry, ResourceNeeds, Variant, comparison};
+use rumormill_harness::{Registry, ResourceNeeds, Variant, comparison};
 use rumormill_local::cores_with_headroom;
-use rumormill_protocol::units;
+use rumormill_protocol::{Error, units};
 use rumormill_report::{
     layout::{Fact, describe_clusters},
     terminal,

@@ -1,6 +1,6 @@
 //! The exit codes of all commands. `rumormill --help` lists them.
 
-use rumormill_harness::Error;
+use rumormill_protocol::{Error, ErrorKind};
 use rumormill_results::Status;
 
 /// Success.
@@ -18,10 +18,10 @@ pub(crate) const NOT_COMPARABLE: u8 = 4;
 pub(crate) const FAILED: u8 = 5;
 
 pub(crate) const fn for_error(failure: &Error) -> u8 {
-    match failure {
-        Error::Input { .. } | Error::Scenario { .. } => BAD_INPUT,
-        Error::Interrupted => NOT_VALID,
-        Error::Failed(_) | Error::Library(_) => FAILED,
+    match failure.kind {
+        ErrorKind::Input => BAD_INPUT,
+        ErrorKind::Interrupted => NOT_VALID,
+        ErrorKind::Failed | ErrorKind::Library(_) => FAILED,
     }
 }
 

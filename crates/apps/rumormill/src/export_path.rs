@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use rumormill_harness::Error;
+use rumormill_protocol::Error;
 
 /// Returns the lowercase extension of `file`, which must be one of `extensions`.
 ///

@@ -3,7 +3,7 @@
 use std::{fs, path::PathBuf};
 
 use clap::Args;
-use rumormill_harness::Error;
+use rumormill_protocol::Error;
 use rumormill_report::{Layout, export::junit};
 use rumormill_sweep::files::{failed, write};
 

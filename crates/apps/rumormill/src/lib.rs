@@ -31,8 +31,8 @@ mod watch;
 use rumormill_protocol::LIBRARY;
 use terminal::output;
 
-pub use rumormill_harness::{Error, Registry};
-pub use rumormill_protocol as protocol;
+pub use rumormill_harness::Registry;
+pub use rumormill_protocol::{self as protocol, Error};
 pub use rumormill_results::{Run, Statistic, metric};
 pub use rumormill_scenario::{RUMORMILL, Scenario};
 pub use rumormill_sim::simulate;
@@ -67,7 +67,7 @@ pub fn run_command_line(registry: &Registry) -> ExitCode {
     report_spawn_failures();
     let line: Vec<_> = std::env::args_os().collect();
     ExitCode::from(commands::dispatch(&line, registry).unwrap_or_else(|error| {
-        output::print_error(&error.to_string());
+        output::print_error(&error);
         exit_code::for_error(&error)
     }))
 }
@@ -82,10 +82,7 @@ fn report_spawn_failures() {
             .downcast_ref::<String>()
             .is_some_and(|text| text.starts_with("failed to spawn thread"))
         {
-            output::print_error(
-                "failed to spawn a thread\n\
-                 hint: raise the process limit with `ulimit -u`, or in the container's settings",
-            );
+            output::print_error(&Error::no_thread("the operating system refused"));
             process::exit(exit_code::FAILED.into());
         }
         previous_hook(info);

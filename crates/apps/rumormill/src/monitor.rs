@@ -6,7 +6,8 @@ use std::{
     time::Duration,
 };
 
-use rumormill_harness::{Error, Interrupted, LiveRun, LiveStatus, Phase, Progress, Variant};
+use rumormill_harness::{Interrupted, LiveRun, LiveStatus, Phase, Progress, Variant};
+use rumormill_protocol::Error;
 use rumormill_results::Summary;
 use rumormill_scenario::Scenario;
 use rumormill_sweep::SweepProgress;
@@ -91,8 +92,8 @@ impl SweepProgress for Monitor {
         self.display.log(line);
     }
 
-    fn warn(&mut self, message: &str) {
-        output::print_warning(message);
+    fn warn(&mut self, error: &Error) {
+        output::print_ignored_error(error);
     }
 
     fn set_next_run_end(&mut self, end: f64) {

@@ -10,8 +10,9 @@ pub(crate) mod values;
 use std::path::PathBuf;
 
 use clap::Args;
-use rumormill_harness::{Error, Registry};
+use rumormill_harness::Registry;
 use rumormill_node::SyncStrategy;
+use rumormill_protocol::Error;
 use rumormill_results::{Metric, Threshold};
 use rumormill_scenario::ScenarioBuilder;
 use rumormill_sweep::files::OverwritePolicy;
@@ -243,7 +244,7 @@ impl RunOptions {
 
 /// Parses thresholds. A relative one such as `+10%` needs `allows_change`.
 pub(crate) fn thresholds(texts: &[String], allows_change: bool) -> Result<Vec<Threshold>, Error> {
-    texts.iter().map(|text| Threshold::parse(text, allows_change).map_err(Error::input)).collect()
+    texts.iter().map(|text| Threshold::parse(text, allows_change)).collect()
 }
 
 /// Looks up the metric names passed to `option`.

@@ -6,7 +6,7 @@ use std::{
     process::{Command, Stdio},
 };
 
-use rumormill_harness::Error;
+use rumormill_protocol::Error;
 use rumormill_sweep::files::{user_path_error, write};
 
 use crate::export_path;
@@ -41,8 +41,7 @@ fn convert_svg(svg: &str, format: &str) -> Result<Vec<u8>, Error> {
     let output = sent.and_then(|()| converter.wait_with_output());
     match output {
         Ok(output) if output.status.success() => Ok(output.stdout),
-        _ => Err(Error::Failed(format!(
-            "`{CONVERTER}` failed to create the .{format} file\nhint: save the plot as .svg instead"
-        ))),
+        _ => Err(Error::failed(format!("`{CONVERTER}` failed to create the .{format} file"))
+            .hint("save the plot as .svg instead")),
     }
 }

@@ -5,8 +5,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use rumormill_harness::Error;
-use rumormill_protocol::HINT_SEPARATOR;
+use rumormill_protocol::Error;
 use rumormill_report::read_histograms;
 use rumormill_results::{Metric, Point, Report, Run, RunEntry, Summary};
 use rumormill_sweep::files::{
@@ -146,18 +145,13 @@ pub(crate) fn read_report(result_dir: &Path) -> Result<Report, Error> {
 }
 
 pub(crate) fn read_summary(result_dir: &Path) -> Result<Option<Summary>, Error> {
-    summary::read(result_dir).map_err(|error| unreadable(result_dir, &error))
+    summary::read(result_dir).map_err(|error| error.context(format!("in {}", result_dir.display())))
 }
 
 fn read_run(file: &Path) -> Result<Run, Error> {
-    result::read(file).map_err(|problem| {
-        let mut message = format!("{}: {problem}", file.display());
-        if !message.contains(HINT_SEPARATOR) {
-            message += HINT_SEPARATOR;
-            message +=
-                "expected a result directory or one of its runs; `rumormill report` lists those in runs/";
-        }
-        Error::input(message)
+    result::read(file).map_err(|error| {
+        let hint = "expected a result directory or one of its runs; `rumormill report` lists those in runs/";
+        if error.hints.is_empty() { error.hint(hint) } else { error }.context(file.display())
     })
 }
 

@@ -14,7 +14,7 @@ use axum::{
     middleware::{self, Next},
     response::{IntoResponse, Response},
 };
-use rumormill_harness::Error;
+use rumormill_protocol::Error;
 use tokio::{runtime, select, sync::watch, time::sleep};
 
 use crate::terminal::output;

@@ -16,7 +16,8 @@ use axum::{
     routing::get,
 };
 use clap::Args;
-use rumormill_harness::{Error, Variant};
+use rumormill_harness::Variant;
+use rumormill_protocol::Error;
 use tokio::{sync::watch, time::timeout};
 
 pub(crate) use self::dashboard::Dashboard;

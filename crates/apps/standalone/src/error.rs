@@ -3,7 +3,7 @@
 use std::{io, net::SocketAddr, path::PathBuf, sync::Arc};
 
 use rumormill_node::CompressionMode;
-use rumormill_protocol::{MAX_KEY_BYTES, MAX_VALUE_BYTES, SHARED_KEY_PREFIX, SettingConflict};
+use rumormill_protocol::{MAX_KEY_BYTES, MAX_VALUE_BYTES, SHARED_KEY_PREFIX};
 use thiserror::Error;
 
 /// Why a node failed to start, or is no longer running.
@@ -25,8 +25,8 @@ pub enum Error {
     #[error("invalid seed address `{0}`: expected HOST:PORT")]
     SeedAddress(String),
     /// Two protocol settings conflict.
-    #[error("`node.{}` {}", .0.setting, .0.problem)]
-    Settings(SettingConflict),
+    #[error("{}", .0.message)]
+    Settings(rumormill_protocol::Error),
     /// The key file doesn't exist, and the node may not found a cluster.
     #[error("key file {0} doesn't exist")]
     MissingKey(PathBuf),

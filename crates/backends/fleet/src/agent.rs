@@ -7,11 +7,10 @@ use std::{
     time::{Duration, Instant, SystemTime},
 };
 
-use rumormill_harness::{Cluster, ClusterError};
+use rumormill_harness::Cluster;
 use rumormill_local::BoundSockets;
-use rumormill_protocol::NodeId;
+use rumormill_protocol::{Error, NodeId};
 use rumormill_scenario::{Protocols, Scenario};
-use thiserror::Error;
 use tracing::{debug, info};
 
 use crate::{
@@ -60,7 +59,7 @@ pub trait NodeHost {
     ///
     /// # Errors
     /// Fails if a resource is insufficient.
-    fn check(&self, setup: &AgentSetup, scenario: &Scenario) -> anyhow::Result<()>;
+    fn check(&self, setup: &AgentSetup, scenario: &Scenario) -> Result<(), Error>;
 
     /// Takes ownership of the nodes' sockets and returns their addresses.
     ///
@@ -71,13 +70,13 @@ pub trait NodeHost {
         setup: &AgentSetup,
         scenario: &Scenario,
         sockets: BoundSockets,
-    ) -> anyhow::Result<Vec<SocketAddr>>;
+    ) -> Result<Vec<SocketAddr>, Error>;
 
     /// Starts the nodes as a cluster, using fleet-wide node IDs.
     ///
     /// # Errors
     /// Fails if the nodes were not prepared or cannot start.
-    fn launch(&mut self, launch: LaunchParams) -> anyhow::Result<Box<dyn Cluster>>;
+    fn launch(&mut self, launch: LaunchParams) -> Result<Box<dyn Cluster>, Error>;
 }
 
 /// Cluster-wide data that an agent needs to start its nodes.
@@ -90,17 +89,6 @@ pub struct LaunchParams {
     pub first_nodes: Option<Vec<NodeId>>,
 }
 
-/// Why an agent exited before the end of the run.
-#[derive(Debug, Error)]
-pub enum AgentError {
-    /// The connection was closed or timed out.
-    #[error("lost the connection to the coordinator")]
-    Lost,
-    /// A thread could not be spawned.
-    #[error(transparent)]
-    Start(#[from] ClusterError),
-}
-
 /// Serves the coordinator on `input` and `output` until it ends the run.
 ///
 /// # Errors
@@ -111,7 +99,7 @@ pub fn serve(
     hosting: &mut dyn NodeHost,
     input: impl Read + Send + 'static,
     output: impl Write + Send + 'static,
-) -> Result<(), AgentError> {
+) -> Result<(), Error> {
     let base = Instant::now();
     let clock = AgentClock { base, began: wall_clock_at(base) + options.clock_ahead };
     let last_input = LastInput::now();
@@ -136,7 +124,7 @@ pub fn serve(
             Err(RecvTimeoutError::Timeout) if last_input.silence() < options.idle_timeout => {}
             Err(error) => {
                 debug!(%error, silence = ?last_input.silence(), "no request received");
-                return Err(AgentError::Lost);
+                return Err(Error::failed("lost the connection to the coordinator"));
             }
         }
         agent.handle_timeout();

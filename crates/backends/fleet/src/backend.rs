@@ -5,11 +5,11 @@
 use std::{env, fmt, rc::Rc, sync::Arc, time::Duration};
 
 use rumormill_harness::{
-    Backend, DeliveryBatch, Error, Progress, ResourceNeeds, Resources, Variant, cores,
-    raise_descriptor_limit, usable_cores,
+    Backend, DeliveryBatch, Progress, ResourceNeeds, Resources, Variant, cores, raise_descriptor_limit,
+    usable_cores,
 };
 use rumormill_local::{Capacity, HostCapacityCheck, PortRange, SpareSockets, check_processes, threads};
-use rumormill_protocol::units;
+use rumormill_protocol::{Error, ErrorKind, units};
 use rumormill_results::Run;
 use rumormill_scenario::{BackendKind, Scenario};
 use serde::{Deserialize, Serialize};
@@ -123,10 +123,8 @@ impl Fleet {
             return Ok(None);
         }
         OwnExecutable::read().map(Some).map_err(|error| {
-            Error::Failed(format!(
-                "cannot read this executable to upload it: {error}\n\
-                 hint: install rumormill on the hosts and pass `--agent-program PATH`"
-            ))
+            Error::failed(format!("cannot read this executable to upload it: {error}"))
+                .hint("install rumormill on the hosts and pass `--agent-program PATH`")
         })
     }
 
@@ -254,16 +252,14 @@ impl Backend for Fleet {
             return self.measure(variant, run, None, progress);
         };
 
-        let pods =
-            Rc::new(PodGuard::begin(pods, run, progress.interruption(), self.log).map_err(Error::failed)?);
+        let pods = Rc::new(PodGuard::begin(pods, run, progress.interruption(), self.log)?);
         match self.measure(variant, run, Some(pods.clone()), progress) {
-            Err(Error::Failed(why)) => Err(Error::Failed(match pods.explanation() {
-                Some(explanation) => join_errors(&[why, explanation]),
-                None => why,
-            })),
+            Err(error) if error.kind == ErrorKind::Failed => {
+                Err(join_errors([error].into_iter().chain(pods.explanation())))
+            }
             Ok(measured) if measured.has_lost_host() => {
                 if let Some(explanation) = pods.explanation() {
-                    (self.log)(&explanation);
+                    (self.log)(&[vec![explanation.message], explanation.hints].concat().join("; "));
                 }
                 Ok(measured)
             }

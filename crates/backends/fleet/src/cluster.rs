@@ -21,10 +21,10 @@ use std::{
 use link::AgentHandle;
 use queries::{QueryPurpose, SampleTimes};
 use rumormill_harness::{
-    Action, Capabilities, Cluster, ClusterError, CounterSnapshot, Inspection, Interrupted, OUTAGE_MAX,
-    ProgressSample, RemoteCluster, StateQuery, StateReport, TimedEvent,
+    Action, Capabilities, Cluster, CounterSnapshot, Inspection, Interrupted, OUTAGE_MAX, ProgressSample,
+    RemoteCluster, StateQuery, StateReport, TimedEvent,
 };
-use rumormill_protocol::{IpVersion, NodeId, Time};
+use rumormill_protocol::{Error, IpVersion, NodeId, Time};
 use rumormill_results::{ClockOffset, FleetResult, MachineUsage};
 use tracing::{debug, info};
 
@@ -164,9 +164,9 @@ impl FleetCluster {
         after.checked_sub(1).filter(|&number| self.agents[number].nodes.contains(&node.index()))
     }
 
-    fn queue_action(&mut self, at: Option<Time>, node: NodeId, action: Action) -> Result<(), ClusterError> {
+    fn queue_action(&mut self, at: Option<Time>, node: NodeId, action: Action) -> Result<(), Error> {
         let Some(number) = self.owner(node) else {
-            return Err(ClusterError::Fleet(format!("{node} does not belong to this cluster")));
+            return Err(Error::failed(format!("{node} does not belong to this cluster")));
         };
         self.agents[number].queue_action(at, node, action);
         Ok(())
@@ -186,7 +186,7 @@ impl Cluster for FleetCluster {
         self.now
     }
 
-    fn advance_to(&mut self, until: Time) -> Result<(), ClusterError> {
+    fn advance_to(&mut self, until: Time) -> Result<(), Error> {
         while !self.poll_reports(until) {}
         if !self.has_lost_agent() {
             self.now = self.now.max(until);
@@ -195,7 +195,7 @@ impl Cluster for FleetCluster {
         Ok(())
     }
 
-    fn act(&mut self, node: NodeId, action: Action) -> Result<(), ClusterError> {
+    fn act(&mut self, node: NodeId, action: Action) -> Result<(), Error> {
         self.queue_action(None, node, action)
     }
 
@@ -203,11 +203,11 @@ impl Cluster for FleetCluster {
         Some(self)
     }
 
-    fn schedule_action(&mut self, at: Time, node: NodeId, action: Action) -> Result<(), ClusterError> {
+    fn schedule_action(&mut self, at: Time, node: NodeId, action: Action) -> Result<(), Error> {
         self.queue_action(Some(at), node, action)
     }
 
-    fn boot_times(&mut self) -> Result<Vec<Option<Time>>, ClusterError> {
+    fn boot_times(&mut self) -> Result<Vec<Option<Time>>, Error> {
         let responses = self.ask(Query::BootTimes, |link, response| match response {
             QueryResponse::BootTimes(all) if all.is_empty() || all.len() == link.nodes.len() => {
                 Some(all.into_iter().map(|up_at| up_at.map(|at| link.run_time(at))).collect::<Vec<_>>())
@@ -260,7 +260,7 @@ impl Cluster for FleetCluster {
         }
     }
 
-    fn snapshot(&mut self) -> Result<CounterSnapshot, ClusterError> {
+    fn snapshot(&mut self) -> Result<CounterSnapshot, Error> {
         let id = self.await_responses(Query::Snapshot)?;
         let parts = self.take_snapshots(id);
         for (link, part) in self.agents.iter_mut().zip(&parts) {
@@ -269,14 +269,14 @@ impl Cluster for FleetCluster {
         Ok(self.merge_snapshots(parts))
     }
 
-    fn sample_progress(&mut self) -> Result<ProgressSample, ClusterError> {
+    fn sample_progress(&mut self) -> Result<ProgressSample, Error> {
         match &self.sample {
             Some((_, sample)) => Ok(sample.clone()),
             None => self.snapshot().map(ProgressSample::from),
         }
     }
 
-    fn sent_wire_bytes(&mut self, ip: IpVersion) -> Result<Vec<u64>, ClusterError> {
+    fn sent_wire_bytes(&mut self, ip: IpVersion) -> Result<Vec<u64>, Error> {
         let responses = self.ask(Query::SentBytes(ip), |link, response| match response {
             QueryResponse::SentBytes(sent) if sent.len() == link.nodes.len() => Some(sent),
             _ => None,
@@ -289,7 +289,7 @@ impl Cluster for FleetCluster {
             .collect())
     }
 
-    fn query_state(&mut self, query: &StateQuery) -> Result<StateReport, ClusterError> {
+    fn query_state(&mut self, query: &StateQuery) -> Result<StateReport, Error> {
         let responses = self.ask(Query::State(query.clone()), |link, response| match response {
             QueryResponse::State(report) if report.nodes.len() <= link.nodes.len() => Some(report),
             _ => None,
@@ -297,7 +297,7 @@ impl Cluster for FleetCluster {
         Ok(responses.into_iter().flatten().collect())
     }
 
-    fn inspect(&mut self, members: &[NodeId], writers: &[NodeId]) -> Result<Vec<Inspection>, ClusterError> {
+    fn inspect(&mut self, members: &[NodeId], writers: &[NodeId]) -> Result<Vec<Inspection>, Error> {
         let query = Query::Inspect { members: members.to_vec(), writers: writers.to_vec() };
         let responses = self.ask(query, |link, response| {
             let QueryResponse::Inspect(encoding) = response else { return None };

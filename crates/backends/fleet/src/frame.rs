@@ -6,6 +6,7 @@ use std::{
     io::{self, BufRead, ErrorKind, Read, Write},
 };
 
+use rumormill_protocol::Error;
 use serde::{Serialize, de::DeserializeOwned};
 
 /// Maximum length of a message. The longest one is an inspection of thousands of nodes.
@@ -72,7 +73,7 @@ pub(crate) fn open(stream: &mut impl Write, version: &str) -> io::Result<()> {
 
 /// Reads an agent's opening line and returns its version. Earlier output, such as a login banner, goes to
 /// `log`.
-pub(crate) fn read_greeting(stream: &mut impl BufRead, log: impl Fn(&str)) -> io::Result<String> {
+pub(crate) fn read_greeting(stream: &mut impl BufRead, log: impl Fn(&str)) -> Result<String, Error> {
     read_marked_line(stream, OPENING, log)
 }
 
@@ -82,12 +83,12 @@ pub(crate) fn read_marked_line(
     stream: &mut impl BufRead,
     mark: &str,
     log: impl Fn(&str),
-) -> io::Result<String> {
+) -> Result<String, Error> {
     for _ in 0..LINES_MAX {
         let mut line = Vec::new();
         stream.by_ref().take(LINE_BYTES_MAX).read_until(LINE_END, &mut line)?;
         if line.is_empty() {
-            return Err(eof_error());
+            return Err(eof_error().into());
         }
 
         let line = String::from_utf8_lossy(&line);
@@ -100,10 +101,8 @@ pub(crate) fn read_marked_line(
         }
     }
 
-    Err(io::Error::other(
-        "the host printed too much output before the agent started\n\
-         hint: check its shell startup files",
-    ))
+    Err(Error::failed("the host printed too much output before the agent started")
+        .hint("check its shell startup files"))
 }
 
 fn eof_error() -> io::Error {

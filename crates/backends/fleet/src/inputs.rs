@@ -1,7 +1,6 @@
 //! Carries the content of `--values` and `--trace` to the agents, which need it to build the initial state.
 
-use anyhow::Context;
-use rumormill_protocol::Value;
+use rumormill_protocol::{Error, Value};
 use rumormill_scenario::{Scenario, ScenarioBuilder, Trace, ValueFile};
 
 /// The most that valid files can amount to, including the encoding's overhead.
@@ -16,13 +15,18 @@ pub(crate) fn encode(scenario: &Scenario) -> Vec<u8> {
 }
 
 /// Supplies the files that the builder's scenario refers to.
-pub(crate) fn apply(encoded: &[u8], builder: &mut ScenarioBuilder) -> anyhow::Result<()> {
-    let (values, trace): (Option<Vec<Value>>, Option<Trace>) =
-        if encoded.is_empty() { (None, None) } else { postcard::from_bytes(encoded)? };
+pub(crate) fn apply(encoded: &[u8], builder: &mut ScenarioBuilder) -> Result<(), Error> {
+    let (values, trace): (Option<Vec<Value>>, Option<Trace>) = if encoded.is_empty() {
+        (None, None)
+    } else {
+        postcard::from_bytes(encoded).map_err(|error| Error::system("invalid input files", error))?
+    };
 
     if let Some(named) = builder.values().file() {
         let file = ValueFile::new(named.sha256().to_owned(), values.unwrap_or_default());
-        builder.register_value_file(file.context("the coordinator did not send the scenario's values")?);
+        builder.register_value_file(
+            file.ok_or_else(|| Error::failed("the coordinator did not send the scenario's values"))?,
+        );
     }
     if let Some(trace) = trace {
         builder.set_trace(trace)?;

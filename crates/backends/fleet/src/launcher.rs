@@ -12,8 +12,8 @@ use std::{
     sync::Arc,
 };
 
-use anyhow::anyhow;
 use rumormill_harness::OUTAGE_MAX;
+use rumormill_protocol::Error;
 use rustix::io::Errno;
 use tracing::info;
 
@@ -162,7 +162,7 @@ impl AgentCommand {
         &self,
         program: Option<Arc<OwnExecutable>>,
         log: fn(&str),
-    ) -> anyhow::Result<AgentPipe> {
+    ) -> Result<AgentPipe, Error> {
         let mut command = Command::new(&self.words[0]);
         command.args(&self.words[1..]).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         // Ctrl-C must only reach the coordinator, so the command gets its own process group.
@@ -178,14 +178,14 @@ impl AgentCommand {
 }
 
 /// Describes a spawn failure, with a hint for the common causes.
-fn cannot_start(program: &str, error: &io::Error) -> anyhow::Error {
+fn cannot_start(program: &str, error: &io::Error) -> Error {
     let hint = match Errno::from_io_error(error) {
-        Some(Errno::MFILE) => "\nhint: raise the open file limit (`ulimit -n`), or use fewer agents",
-        Some(Errno::AGAIN) => "\nhint: raise the process limit (`ulimit -u`), or use fewer agents",
-        Some(Errno::NOENT) => "\nhint: install it, or add it to `PATH`",
-        _ => "",
+        Some(Errno::MFILE) => Some("raise the open file limit (`ulimit -n`), or use fewer agents"),
+        Some(Errno::AGAIN) => Some("raise the process limit (`ulimit -u`), or use fewer agents"),
+        Some(Errno::NOENT) => Some("install it, or add it to `PATH`"),
+        _ => None,
     };
-    anyhow!("cannot start `{program}`: {error}{hint}")
+    Error::system(format!("cannot start `{program}`"), error).with_hints(hint)
 }
 
 impl Display for AgentCommand {

@@ -14,7 +14,8 @@ use std::{
     thread,
 };
 
-use rumormill_harness::ClusterError;
+use rumormill_protocol::Error;
+use rumormill_results::format::distinct;
 
 mod agent;
 mod backend;
@@ -31,7 +32,7 @@ mod message;
 mod pipe;
 mod upload;
 
-pub use agent::{AgentError, AgentOptions, Interface, LaunchParams, LocalNodeHost, NodeHost, serve};
+pub use agent::{AgentOptions, Interface, LaunchParams, LocalNodeHost, NodeHost, serve};
 pub use backend::{Fleet, HostOptions, Processes};
 pub use cluster::{FleetCluster, FleetSpec};
 pub use encoding::encode_report;
@@ -43,8 +44,8 @@ pub use pipe::{AgentPipe, AgentSpawner};
 /// Like [`thread::spawn`], but returns an error instead of panicking.
 fn spawn<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
-) -> Result<thread::JoinHandle<T>, ClusterError> {
-    thread::Builder::new().spawn(work).map_err(ClusterError::NoThread)
+) -> Result<thread::JoinHandle<T>, Error> {
+    thread::Builder::new().spawn(work).map_err(Error::no_thread)
 }
 
 /// A number that differs between runs.
@@ -53,18 +54,10 @@ fn random_number() -> u64 {
 }
 
 /// Joins several errors into one message, followed by their distinct hints.
-fn join_errors(errors: &[String]) -> String {
-    let mut messages = Vec::new();
-    let mut all_hints = Vec::new();
-    for error in errors {
-        let (message, hints) = rumormill_protocol::split_hints(error);
-        messages.push(message);
-        if !all_hints.contains(&hints) {
-            all_hints.push(hints);
-        }
-    }
-
-    messages.join("; ") + &all_hints.concat()
+fn join_errors(errors: impl IntoIterator<Item = Error>) -> Error {
+    let (messages, hints): (Vec<_>, Vec<_>) =
+        errors.into_iter().map(|error| (error.message, error.hints)).unzip();
+    Error::failed(messages.join("; ")).with_hints(distinct(hints.concat()))
 }
 
 #[cfg(test)]
@@ -73,7 +66,8 @@ mod tests {
 
     #[test]
     fn joined_errors_end_with_their_distinct_hints() {
-        let errors = ["a\nhint: x", "b", "c\nhint: x", "d\nhint: y"].map(str::to_owned);
-        assert_eq!(join_errors(&errors), "a; b; c; d\nhint: x\nhint: y");
+        let errors = [("a", Some("x")), ("b", None), ("c", Some("y")), ("d", Some("x"))];
+        let errors = errors.map(|(message, hint)| Error::failed(message).with_hints(hint));
+        assert_eq!(join_errors(errors).to_string(), "a; b; c; d\nhint: x\nhint: y");
     }
 }

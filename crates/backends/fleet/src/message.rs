@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 
 use rumormill_harness::{Capabilities, StateQuery, StateReport};
 use rumormill_net::tls::real::ClusterKey;
-use rumormill_protocol::{IpVersion, NodeId, Time};
+use rumormill_protocol::{Error, IpVersion, NodeId, Time};
 use rumormill_results::{HostEnvironment, MachineUsage};
 use serde::{Deserialize, Serialize};
 
@@ -191,7 +191,7 @@ pub(crate) enum Reply {
     },
     QueryResponse(QueryId, QueryResponse),
     /// The agent failed with this error.
-    Failed(String),
+    Failed(Error),
     /// The host failed the capacity check with this error.
-    Rejected(String),
+    Rejected(Error),
 }

@@ -10,7 +10,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rumormill_harness::ClusterError;
+use rumormill_protocol::Error;
 use rustix::process::{Pid, Signal, kill_process, kill_process_group};
 use tracing::debug;
 
@@ -31,7 +31,7 @@ pub struct AgentSpawner {
     /// Whether starting involves an ssh login. Logins are throttled and retried.
     pub uses_ssh_login: bool,
     /// Starts the agent.
-    pub start: Box<dyn FnMut() -> anyhow::Result<AgentPipe>>,
+    pub start: Box<dyn FnMut() -> Result<AgentPipe, Error>>,
 }
 
 /// The standard input and output of an agent.
@@ -62,7 +62,7 @@ impl AgentProcess {
         name: String,
         program: Option<Arc<OwnExecutable>>,
         log: fn(&str),
-    ) -> Result<Self, ClusterError> {
+    ) -> Result<Self, Error> {
         let errors = child.stderr.take().expect("stdio was configured as piped");
         let mut process = Self { child, host: name.clone(), log: None, program };
         process.log = Some(spawn(move || forward_stderr(errors, |line| log(&format!("{name}: {line}"))))?);

@@ -16,7 +16,7 @@ use std::{
 
 use flate2::{Compression, read::GzEncoder};
 use ring::digest::{Context, SHA256};
-use thiserror::Error;
+use rumormill_protocol::Error;
 use tracing::info;
 
 use crate::{cluster::lock, frame};
@@ -67,36 +67,6 @@ impl Drop for UploadPermit<'_> {
     }
 }
 
-/// Why a host cannot run the coordinator's executable.
-#[derive(Debug, Error)]
-pub(crate) enum UploadError {
-    #[error(
-        "cannot upload rumormill: the host runs {0}, but this build is for {OS} {ARCH}\n\
-         hint: {INSTALL}"
-    )]
-    OtherPlatform(String),
-    #[error(
-        "cannot upload rumormill: the host has neither `sha256sum` nor `shasum` to verify it\n\
-         hint: {INSTALL}"
-    )]
-    NoHashProgram,
-    #[error("cannot upload rumormill: neither ~/.cache nor /tmp is writable\nhint: {INSTALL}")]
-    NoDirectory,
-    #[error(
-        "the executable uploaded to {0} has the wrong hash\n\
-         hint: check that the disk isn't full, or {INSTALL}"
-    )]
-    Damaged(String),
-    #[error(
-        "cannot run the uploaded executable: {0}\n\
-         hint: if libraries are missing, use a static release binary as the coordinator\n\
-         hint: if the directory is mounted `noexec`, {INSTALL}"
-    )]
-    CannotRun(String),
-    #[error(transparent)]
-    Io(#[from] io::Error),
-}
-
 impl OwnExecutable {
     /// Locates and hashes the running executable.
     pub(crate) fn read() -> io::Result<Self> {
@@ -129,7 +99,7 @@ impl OwnExecutable {
         output: &mut impl BufRead,
         log: impl Fn(&str),
         progress: impl Fn(UploadProgress),
-    ) -> Result<(), UploadError> {
+    ) -> Result<(), Error> {
         let mut knows_platform = false;
         let mut permit = None;
         loop {
@@ -158,11 +128,37 @@ impl OwnExecutable {
                         progress(copy);
                     }
                 }
-                "other-platform" => return Err(UploadError::OtherPlatform(detail.to_owned())),
-                "no-hash" => return Err(UploadError::NoHashProgram),
-                "no-directory" => return Err(UploadError::NoDirectory),
-                "damaged" => return Err(UploadError::Damaged(detail.to_owned())),
-                _ => return Err(UploadError::CannotRun(detail.to_owned())),
+                "other-platform" => {
+                    return Err(Error::failed(format!(
+                        "cannot upload rumormill: the host runs {detail}, but this build is for {OS} \
+                         {ARCH}"
+                    ))
+                    .hint(INSTALL));
+                }
+                "no-hash" => {
+                    return Err(Error::failed(
+                        "cannot upload rumormill: the host has neither `sha256sum` nor `shasum` to verify \
+                         it",
+                    )
+                    .hint(INSTALL));
+                }
+                "no-directory" => {
+                    return Err(Error::failed(
+                        "cannot upload rumormill: neither ~/.cache nor /tmp is writable",
+                    )
+                    .hint(INSTALL));
+                }
+                "damaged" => {
+                    return Err(Error::failed(format!(
+                        "the executable uploaded to {detail} has the wrong hash"
+                    ))
+                    .hint(format!("check that the disk isn't full, or {INSTALL}")));
+                }
+                _ => {
+                    return Err(Error::failed(format!("cannot run the uploaded executable: {detail}"))
+                        .hint("if libraries are missing, use a static release binary as the coordinator")
+                        .hint(format!("if the directory is mounted `noexec`, {INSTALL}")));
+                }
             }
         }
     }
@@ -232,7 +228,7 @@ mod tests {
     }
 
     /// Runs the script on this machine. Returns whether it asked for a copy, and the output of the program.
-    fn start(home: &Path, program: &OwnExecutable) -> Result<(bool, String), UploadError> {
+    fn start(home: &Path, program: &OwnExecutable) -> Result<(bool, String), Error> {
         let words = program.command("rumormill 0");
         let mut command = Command::new(&words[0]);
         command.args(&words[1..]).arg("agent").env("XDG_CACHE_HOME", home).env("TMPDIR", home);
@@ -309,13 +305,14 @@ mod tests {
         let home = tempfile::tempdir().expect("a temporary directory");
         let broken = program(home.path(), "#!/bin/sh\necho GLIBC_9 not found >&2\nexit 1\n");
         let error = start(home.path(), &broken).expect_err("execution should fail");
-        let UploadError::CannotRun(output) = error else { panic!("{error:?}") };
+        let output =
+            error.message.strip_prefix("cannot run the uploaded executable: ").expect("it was uploaded");
         assert_eq!(output, "GLIBC_9 not found (exit code 1)");
 
         let damaged =
             OwnExecutable { hash: "0".repeat(64), path: broken.path.clone(), ..OwnExecutable::default() };
         let result = start(home.path(), &damaged);
-        assert!(matches!(result, Err(UploadError::Damaged(_))), "{result:?}");
+        assert!(result.as_ref().is_err_and(|error| error.to_string().contains("wrong hash")), "{result:?}");
 
         let other = broken.deliver(
             &mut Vec::new(),
@@ -323,6 +320,6 @@ mod tests {
             |_| (),
             |_| (),
         );
-        assert!(matches!(other, Err(UploadError::OtherPlatform(platform)) if platform == "SunOS sparc"));
+        assert!(other.is_err_and(|error| error.message.contains("runs SunOS sparc,")));
     }
 }

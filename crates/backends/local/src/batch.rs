@@ -50,9 +50,7 @@ impl NodeSocket {
         let mut byte = [0];
         let mut buffers = [IoSliceMut::new(&mut byte)];
         match self.offloads.recv((&self.socket).into(), &mut buffers, &mut [RecvMeta::default()]) {
-            Err(error) if error.kind() != io::ErrorKind::WouldBlock => Err(io::Error::other(format!(
-                "{error}\nhint: allow the `recvmmsg` system call in this sandbox, or use `--on sim`"
-            ))),
+            Err(error) if error.kind() != io::ErrorKind::WouldBlock => Err(error),
             _ => Ok(()),
         }
     }

@@ -2,7 +2,8 @@
 
 use std::net::{IpAddr, SocketAddr, UdpSocket};
 
-use rumormill_harness::{ClusterError, raise_descriptor_limit};
+use rumormill_harness::raise_descriptor_limit;
+use rumormill_protocol::Error;
 
 use crate::{
     batch::NodeSocket,
@@ -37,7 +38,7 @@ impl BoundSockets {
     ///
     /// # Errors
     /// Fails if a socket cannot be created or bound.
-    pub fn bind(nodes: usize, address: IpAddr, ports: Option<PortRange>) -> Result<Self, ClusterError> {
+    pub fn bind(nodes: usize, address: IpAddr, ports: Option<PortRange>) -> Result<Self, Error> {
         let (sockets, buffers) = open(nodes, address, ports)?;
         Self::from_sockets(sockets, buffers)
     }
@@ -51,7 +52,7 @@ impl BoundSockets {
         nodes: usize,
         address: IpAddr,
         ports: Option<PortRange>,
-    ) -> Result<(Self, SpareSockets), ClusterError> {
+    ) -> Result<(Self, SpareSockets), Error> {
         let (mut sockets, buffers) = open(nodes + SpareSockets::COUNT, address, ports)?;
         let lowest = remove_least(&mut sockets, i32::from);
         let highest = remove_least(&mut sockets, |port| -i32::from(port));
@@ -59,7 +60,7 @@ impl BoundSockets {
         Ok((Self::from_sockets(sockets, buffers)?, SpareSockets { lowest, highest, inner }))
     }
 
-    fn from_sockets(sockets: Vec<PlainSocket>, buffers: BufferSizes) -> Result<Self, ClusterError> {
+    fn from_sockets(sockets: Vec<PlainSocket>, buffers: BufferSizes) -> Result<Self, Error> {
         let addresses = sockets.iter().map(|plain| plain.address).collect();
         let sockets = sockets.into_iter().map(|plain| node_socket(plain.socket)).collect::<Result<_, _>>()?;
         Ok(Self { sockets, addresses, buffers })
@@ -71,10 +72,13 @@ impl BoundSockets {
     }
 }
 
-fn node_socket(socket: UdpSocket) -> Result<NodeSocket, ClusterError> {
-    let socket = NodeSocket::new(socket)
-        .map_err(|error| ClusterError::system("cannot set UDP socket options", error))?;
-    socket.check_receive().map_err(|error| ClusterError::system("cannot receive UDP packets", error))?;
+fn node_socket(socket: UdpSocket) -> Result<NodeSocket, Error> {
+    let socket =
+        NodeSocket::new(socket).map_err(|error| Error::system("cannot set UDP socket options", error))?;
+    socket.check_receive().map_err(|error| {
+        Error::system("cannot receive UDP packets", error)
+            .hint("allow the `recvmmsg` system call in this sandbox, or use `--on sim`")
+    })?;
     Ok(socket)
 }
 
@@ -89,7 +93,7 @@ fn open(
     count: usize,
     address: IpAddr,
     ports: Option<PortRange>,
-) -> Result<(Vec<PlainSocket>, BufferSizes), ClusterError> {
+) -> Result<(Vec<PlainSocket>, BufferSizes), Error> {
     raise_descriptor_limit();
 
     let mut sockets = Vec::new();
@@ -98,7 +102,7 @@ fn open(
     for node in 0..count {
         let (socket, address, granted) = binder.bind().map_err(|error| {
             let what = "(each node needs one file descriptor and port)";
-            ClusterError::system(format!("cannot open the UDP socket of node {node} {what}"), error)
+            error.context(format!("cannot open the UDP socket of node {node} {what}"))
         })?;
         sockets.push(PlainSocket { socket, address });
         buffers = granted;

@@ -12,15 +12,15 @@ use std::{
 
 use quinn_proto::EndpointConfig;
 use rumormill_harness::{
-    Action, Capabilities, Cluster, ClusterError, CounterSnapshot, Inspection, InterfaceCounter, NodeProgress,
-    PacketCounts, ProgressSample, TimedEvent,
+    Action, Capabilities, Cluster, CounterSnapshot, Inspection, InterfaceCounter, NodeProgress, PacketCounts,
+    ProgressSample, TimedEvent,
 };
 use rumormill_net::{
     Credentials, PacketLog, QuicTemplate, StateQuery, StateReport, TrafficCounters,
     tls::real::{Authority, CRYPTO_PROVIDER, identify},
     transport,
 };
-use rumormill_protocol::{IpVersion, NodeId, Time};
+use rumormill_protocol::{Error, IpVersion, NodeId, Time};
 use rumormill_results::{Histogram, MachineUsage, Optimization};
 use rumormill_scenario::Clock;
 
@@ -81,9 +81,9 @@ impl LocalCluster {
     ///
     /// # Errors
     /// Fails if a socket, thread or certificate cannot be created.
-    pub fn launch(spec: LocalSpec) -> Result<Self, ClusterError> {
+    pub fn launch(spec: LocalSpec) -> Result<Self, Error> {
         let authority = Authority::new()
-            .map_err(|error| ClusterError::system("cannot create the certificate authority", error))?;
+            .map_err(|error| Error::system("cannot create the certificate authority", error))?;
         let sockets = BoundSockets::bind(spec.nodes, spec.network.ip.loopback(), None)?;
         let address_book = sockets.addresses.clone();
         Self::launch_assigned(
@@ -97,7 +97,7 @@ impl LocalCluster {
     ///
     /// # Errors
     /// Fails if a thread or certificate cannot be created.
-    pub fn launch_assigned(spec: LocalSpec, assignment: NodeAssignment) -> Result<Self, ClusterError> {
+    pub fn launch_assigned(spec: LocalSpec, assignment: NodeAssignment) -> Result<Self, Error> {
         let NodeAssignment { first, sockets, authority, address_book, first_nodes } = assignment;
         let BoundSockets { sockets, addresses, buffers } = sockets;
         let shards = spec.shards.clamp(1, spec.nodes.max(1));
@@ -163,7 +163,7 @@ impl LocalCluster {
     }
 
     /// Sends a request to every shard and returns the responses in shard order.
-    fn ask<T>(&mut self, request: impl Fn(SyncSender<T>) -> ShardRequest) -> Result<Vec<T>, ClusterError> {
+    fn ask<T>(&mut self, request: impl Fn(SyncSender<T>) -> ShardRequest) -> Result<Vec<T>, Error> {
         let mut responses = Vec::new();
         for shard in 0..self.context.shards {
             let (reply, response) = sync_channel(1);
@@ -182,7 +182,7 @@ impl LocalCluster {
     fn node_query<A: Default + Send + 'static>(
         &mut self,
         visit: impl Fn(&mut A, Time, &LocalNode) + Clone + Send + 'static,
-    ) -> Result<Vec<A>, ClusterError> {
+    ) -> Result<Vec<A>, Error> {
         self.ask(|reply| {
             ShardRequest::NodeQuery(Box::new(Fold { accumulator: A::default(), visit: visit.clone(), reply }))
         })
@@ -192,12 +192,12 @@ impl LocalCluster {
     fn read_nodes<T: Send + 'static>(
         &mut self,
         read: impl Fn(Time, &LocalNode) -> T + Clone + Send + 'static,
-    ) -> Result<Vec<T>, ClusterError> {
+    ) -> Result<Vec<T>, Error> {
         self.node_query(move |values: &mut Vec<T>, now, node| values.push(read(now, node))).map(in_node_order)
     }
 
     /// Sums the counters of all shards.
-    fn counters(&mut self) -> Result<ShardCounters, ClusterError> {
+    fn counters(&mut self) -> Result<ShardCounters, Error> {
         let mut all = ShardCounters::default();
         for shard in self.ask(ShardRequest::Counters)? {
             all.lag.add(&shard.lag);
@@ -236,11 +236,11 @@ impl Cluster for LocalCluster {
         self.shards.now()
     }
 
-    fn advance_to(&mut self, until: Time) -> Result<(), ClusterError> {
+    fn advance_to(&mut self, until: Time) -> Result<(), Error> {
         self.shards.advance_to(until)
     }
 
-    fn act(&mut self, node: NodeId, action: Action) -> Result<(), ClusterError> {
+    fn act(&mut self, node: NodeId, action: Action) -> Result<(), Error> {
         let NodeLocation { shard, index } = self.context.locate(node);
         let sent_at = self.now();
         self.shards.send(shard, ShardRequest::Act { index, action, sent_at })
@@ -261,7 +261,7 @@ impl Cluster for LocalCluster {
         }
     }
 
-    fn lag(&mut self) -> Result<Histogram, ClusterError> {
+    fn lag(&mut self) -> Result<Histogram, Error> {
         Ok(self.counters()?.lag)
     }
 
@@ -277,7 +277,7 @@ impl Cluster for LocalCluster {
         Some(&self.context.packet_log)
     }
 
-    fn snapshot(&mut self) -> Result<CounterSnapshot, ClusterError> {
+    fn snapshot(&mut self) -> Result<CounterSnapshot, Error> {
         let nodes = self.read_nodes(|now, node| node.snapshot(now))?;
         let (interface_bytes, process_bytes) = ledger::read(|| self.watch.sent_wire_bytes());
         let ShardCounters { lag, stalls, missing_packets, in_flight_wire_bytes, ledger_bytes, .. } =
@@ -302,7 +302,7 @@ impl Cluster for LocalCluster {
         })
     }
 
-    fn sample_progress(&mut self) -> Result<ProgressSample, ClusterError> {
+    fn sample_progress(&mut self) -> Result<ProgressSample, Error> {
         let responses = self.node_query(
             |(sent, progress_samples): &mut (TrafficCounters, Vec<NodeProgress>), now, node| {
                 let snapshot = node.snapshot(now);
@@ -327,11 +327,11 @@ impl Cluster for LocalCluster {
         })
     }
 
-    fn sent_wire_bytes(&mut self, ip: IpVersion) -> Result<Vec<u64>, ClusterError> {
+    fn sent_wire_bytes(&mut self, ip: IpVersion) -> Result<Vec<u64>, Error> {
         self.read_nodes(move |now, node| node.snapshot(now).traffic_counters.wire_bytes(ip))
     }
 
-    fn packet_counts(&mut self) -> Result<PacketCounts, ClusterError> {
+    fn packet_counts(&mut self) -> Result<PacketCounts, Error> {
         let Some(counter) = &self.context.packet_counter else { return Ok(PacketCounts::default()) };
         // Visiting the nodes afterward ensures that every counted packet has left its shard.
         let sent = counter.sent();
@@ -344,17 +344,17 @@ impl Cluster for LocalCluster {
         Ok(PacketCounts { sent, sockets })
     }
 
-    fn boot_times(&mut self) -> Result<Vec<Option<Time>>, ClusterError> {
+    fn boot_times(&mut self) -> Result<Vec<Option<Time>>, Error> {
         self.read_nodes(|_, node| node.up_at)
     }
 
-    fn query_state(&mut self, query: &StateQuery) -> Result<StateReport, ClusterError> {
+    fn query_state(&mut self, query: &StateQuery) -> Result<StateReport, Error> {
         let shared = Arc::new(query.clone());
         let readers = self.node_query(move |reader, _, node| node.lifecycle.read_state(&shared, reader))?;
         Ok(readers.into_iter().map(|reader| reader.finish(query)).collect())
     }
 
-    fn inspect(&mut self, members: &[NodeId], writers: &[NodeId]) -> Result<Vec<Inspection>, ClusterError> {
+    fn inspect(&mut self, members: &[NodeId], writers: &[NodeId]) -> Result<Vec<Inspection>, Error> {
         let members: Arc<[NodeId]> = members.into();
         let writers: Arc<[NodeId]> = writers.into();
         let responses = self.read_nodes(move |_, node| node.lifecycle.inspect(&members, &writers))?;
@@ -376,21 +376,19 @@ fn credentials(
     first: NodeId,
     nodes: usize,
     threads: usize,
-) -> Result<Vec<Credentials>, ClusterError> {
+) -> Result<Vec<Credentials>, Error> {
     let ids: Vec<NodeId> = (first.0..first.0 + nodes as u32).map(NodeId).collect();
     thread::scope(|scope| {
         let mut workers = Vec::new();
         for ids in ids.chunks(nodes.div_ceil(threads).max(1)) {
             let make = || ids.iter().map(|&id| authority.credentials(id)).collect::<Result<Vec<_>, _>>();
-            workers.push(thread::Builder::new().spawn_scoped(scope, make).map_err(ClusterError::NoThread)?);
+            workers.push(thread::Builder::new().spawn_scoped(scope, make).map_err(Error::no_thread)?);
         }
 
         let mut all = Vec::new();
         for worker in workers {
             let made = worker.join().expect("making certificates does not panic");
-            all.extend(
-                made.map_err(|error| ClusterError::system("cannot create the nodes' certificates", error))?,
-            );
+            all.extend(made.map_err(|error| Error::system("cannot create the nodes' certificates", error))?);
         }
         Ok(all)
     })

@@ -1,7 +1,7 @@
 //! Checks whether one host of a fleet can run its assigned nodes.
 
-use rumormill_harness::{Error, ResourceNeeds, Resources, Variant, usable_cores};
-use rumormill_protocol::{Footprint, units};
+use rumormill_harness::{ResourceNeeds, Resources, Variant, usable_cores};
+use rumormill_protocol::{Error, Footprint, units};
 use rumormill_recorder::BUSY_SATURATED_FRACTION;
 use rumormill_scenario::Scenario;
 
@@ -22,8 +22,7 @@ impl HostCapacityCheck {
     /// # Errors
     /// Fails if a resource is insufficient. The message is meant to follow the agent's name.
     pub fn check(self, scenario: &Scenario, footprint: &Footprint) -> Result<(), Error> {
-        self.rejection(scenario, footprint, &Resources::current(), PacketCost::current())
-            .map_or(Ok(()), |why| Err(Error::input(why)))
+        self.rejection(scenario, footprint, &Resources::current(), PacketCost::current()).map_or(Ok(()), Err)
     }
 
     /// Estimates what each host needs, assuming that it resembles this machine.
@@ -49,42 +48,50 @@ impl HostCapacityCheck {
         footprint: &Footprint,
         machine: &Resources,
         cost: PacketCost,
-    ) -> Option<String> {
+    ) -> Option<Error> {
         let agents = self.agents as f64;
         let nodes = scenario.total_nodes().div_ceil(self.agents);
         let subject = format!("its {} nodes need", units::count(nodes as u64));
 
         let descriptors = estimate::descriptors(scenario, self.agents, machine.cores);
         if let Some(limit) = machine.descriptors.filter(|&limit| limit < descriptors) {
-            return Some(format!(
-                "{subject} {} file descriptors, but the limit is {}\n\
-                 hint: raise the hard limit (`ulimit -n`) on that host, or use more agents",
-                units::count(descriptors),
-                units::count(limit)
-            ));
+            return Some(
+                Error::input(format!(
+                    "{subject} {} file descriptors, but the limit is {}",
+                    units::count(descriptors),
+                    units::count(limit)
+                ))
+                .hint("raise the hard limit (`ulimit -n`) on that host, or use more agents"),
+            );
         }
 
         let memory_bytes = estimate::memory_bytes(scenario, footprint, self.agents) / agents;
         if memory_bytes > machine.usable_memory_bytes() {
-            return Some(format!(
-                "{subject} about {} of memory, but only {} is usable\n\
-                 hint: add memory (`--pod-memory` for pods), or use more agents or fewer nodes",
-                units::bytes(memory_bytes),
-                units::bytes(machine.usable_memory_bytes())
-            ));
+            return Some(
+                Error::input(format!(
+                    "{subject} about {} of memory, but only {} is usable",
+                    units::bytes(memory_bytes),
+                    units::bytes(machine.usable_memory_bytes())
+                ))
+                .hint("add memory (`--pod-memory` for pods), or use more agents or fewer nodes"),
+            );
         }
 
         let cores = estimate::required_cores(scenario, footprint, cost)? / agents;
         if self.force || cores <= machine.cores * BUSY_SATURATED_FRACTION {
             return None;
         }
-        Some(format!(
-            "{subject} about {} cores, but it has {}\n\
-             hint: add cores (`--pod-cpu` for pods) or agents, lower `--rate` or `--nodes`, or pass `--force` \
-             to run anyway",
-            units::count(cores_with_headroom(cores)),
-            machine.cores
-        ))
+        Some(
+            Error::input(format!(
+                "{subject} about {} cores, but it has {}",
+                units::count(cores_with_headroom(cores)),
+                machine.cores
+            ))
+            .hint(
+                "add cores (`--pod-cpu` for pods) or agents, lower `--rate` or `--nodes`, or pass \
+                 `--force` to run anyway",
+            ),
+        )
     }
 }
 
@@ -96,7 +103,10 @@ mod tests {
     fn rejection(settings: &[&str], agents: usize, machine: &Resources) -> String {
         let scenario = scenario(settings);
         let check = HostCapacityCheck { agents, force: false };
-        check.rejection(&scenario, &footprint(&scenario), machine, SLOW_MACHINE).unwrap_or_default()
+        check
+            .rejection(&scenario, &footprint(&scenario), machine, SLOW_MACHINE)
+            .unwrap_or_default()
+            .to_string()
     }
 
     #[test]

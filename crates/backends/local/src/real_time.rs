@@ -8,8 +8,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rumormill_harness::ClusterError;
-use rumormill_protocol::Time;
+use rumormill_protocol::{Error, Time};
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 
 use crate::shards::{ClusterContext, ShardRequest, Shards, shard_panicked, thread_name};
@@ -32,7 +31,7 @@ pub(crate) struct RealTimeShards {
 
 impl RealTimeShards {
     /// Starts the threads, and waits until they have created their nodes.
-    pub(crate) fn start(context: &Arc<ClusterContext>) -> Result<Self, ClusterError> {
+    pub(crate) fn start(context: &Arc<ClusterContext>) -> Result<Self, Error> {
         let mut shards = Self { epoch: context.template.epoch, requests: Vec::new(), threads: Vec::new() };
         let mut starts = Vec::new();
         for number in 0..context.shards {
@@ -42,7 +41,7 @@ impl RealTimeShards {
             let thread = thread::Builder::new()
                 .name(thread_name(number))
                 .spawn(move || shard::run(context, number, inbox, &ready))
-                .map_err(ClusterError::NoThread)?;
+                .map_err(Error::no_thread)?;
             shards.requests.push(requests);
             shards.threads.push(thread);
             starts.push(start);
@@ -50,9 +49,7 @@ impl RealTimeShards {
 
         for (number, start) in starts.into_iter().enumerate() {
             let started = start.recv().map_err(|_| shard_panicked(number))?;
-            started.map_err(|error| {
-                ClusterError::system(format!("cannot start {}", thread_name(number)), error)
-            })?;
+            started.map_err(|error| Error::system(format!("cannot start {}", thread_name(number)), error))?;
         }
 
         Ok(shards)
@@ -64,7 +61,7 @@ impl Shards for RealTimeShards {
         Time::ZERO + self.epoch.elapsed()
     }
 
-    fn advance_to(&mut self, until: Time) -> Result<(), ClusterError> {
+    fn advance_to(&mut self, until: Time) -> Result<(), Error> {
         loop {
             if let Some(number) = self.threads.iter().position(JoinHandle::is_finished) {
                 return Err(shard_panicked(number));
@@ -77,7 +74,7 @@ impl Shards for RealTimeShards {
         }
     }
 
-    fn send(&mut self, shard: usize, request: ShardRequest) -> Result<(), ClusterError> {
+    fn send(&mut self, shard: usize, request: ShardRequest) -> Result<(), Error> {
         self.requests[shard].send(request).map_err(|_| shard_panicked(shard))
     }
 }

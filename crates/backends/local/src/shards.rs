@@ -7,9 +7,9 @@ use std::{
     time::Duration,
 };
 
-use rumormill_harness::{Action, ClusterError, Stall, TimedEvent};
+use rumormill_harness::{Action, Stall, TimedEvent};
 use rumormill_net::{Egress, NetworkConfig, PacketLog, QuicTemplate};
-use rumormill_protocol::{NodeId, RandomStream, Time, derive_seed};
+use rumormill_protocol::{Error, NodeId, RandomStream, Time, derive_seed};
 use rumormill_results::Histogram;
 
 use crate::{
@@ -27,7 +27,7 @@ pub(crate) trait Shards: Send {
     fn now(&self) -> Time;
 
     /// Runs all nodes until this time.
-    fn advance_to(&mut self, until: Time) -> Result<(), ClusterError>;
+    fn advance_to(&mut self, until: Time) -> Result<(), Error>;
 
     /// CPU time of the worker threads spawned by [`advance_to`](Self::advance_to). Zero in real time, where
     /// the whole process is measured instead.
@@ -35,7 +35,7 @@ pub(crate) trait Shards: Send {
         Duration::ZERO
     }
 
-    fn send(&mut self, shard: usize, request: ShardRequest) -> Result<(), ClusterError>;
+    fn send(&mut self, shard: usize, request: ShardRequest) -> Result<(), Error>;
 }
 
 /// Requests from the cluster to a shard.
@@ -129,6 +129,6 @@ pub(crate) fn thread_name(shard: usize) -> String {
 }
 
 /// The error for a shard that panicked.
-pub(crate) fn shard_panicked(shard: usize) -> ClusterError {
-    ClusterError::WorkerExited(thread_name(shard))
+pub(crate) fn shard_panicked(shard: usize) -> Error {
+    Error::failed(format!("{} exited unexpectedly", thread_name(shard)))
 }

@@ -6,7 +6,7 @@ use std::{
     ops::RangeInclusive,
 };
 
-use rumormill_protocol::IpVersion;
+use rumormill_protocol::{Error, IpVersion};
 use serde::{Deserialize, Serialize};
 use socket2::{Domain, Protocol, SockAddr, Socket, Type};
 
@@ -68,7 +68,7 @@ impl Binder {
     }
 
     /// Returns a new UDP socket with its address and granted buffer sizes.
-    pub(crate) fn bind(&mut self) -> io::Result<(UdpSocket, SocketAddr, BufferSizes)> {
+    pub(crate) fn bind(&mut self) -> Result<(UdpSocket, SocketAddr, BufferSizes), Error> {
         let socket =
             Socket::new(Domain::for_address((self.address, 0).into()), Type::DGRAM, Some(Protocol::UDP))?;
         socket.set_nonblocking(true)?;
@@ -77,7 +77,7 @@ impl Binder {
 
         while let Err(error) = socket.bind(&SockAddr::from(self.next_candidate()?)) {
             if error.kind() != io::ErrorKind::AddrInUse {
-                return Err(error);
+                return Err(error.into());
             }
             if self.ports.is_none() {
                 self.address = next_loopback(self.address).ok_or(error)?;
@@ -90,10 +90,10 @@ impl Binder {
         Ok((socket, address, buffers))
     }
 
-    fn next_candidate(&mut self) -> io::Result<SocketAddr> {
+    fn next_candidate(&mut self) -> Result<SocketAddr, Error> {
         let port = self.ports.as_mut().map_or(Some(0), Iterator::next);
         let port = port.ok_or_else(|| {
-            io::Error::other("every port in `--ports` is in use\nhint: use a wider port range")
+            Error::failed("every port in `--ports` is in use").hint("use a wider port range")
         })?;
         Ok(SocketAddr::from((self.address, port)))
     }

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use rumormill_harness::{Error, NodeFactory, cores, network};
+use rumormill_harness::{NodeFactory, cores, network};
 use rumormill_net::NetworkConfig;
-use rumormill_protocol::{MakeNode, PoolConfig, ProtocolCapabilities};
+use rumormill_protocol::{Error, MakeNode, PoolConfig, ProtocolCapabilities};
 use rumormill_scenario::{BackendKind, Clock, Scenario};
 
 /// Up to this number of nodes per core, there are two threads per core.

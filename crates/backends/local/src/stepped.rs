@@ -14,8 +14,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rumormill_harness::{ClusterError, ContentionDetector, thread_cpu_time};
-use rumormill_protocol::Time;
+use rumormill_harness::{ContentionDetector, thread_cpu_time};
+use rumormill_protocol::{Error, Time};
 
 use crate::shards::{ClusterContext, ShardRequest, Shards, shard_panicked, thread_name};
 use barrier::Barrier;
@@ -63,7 +63,7 @@ impl SteppedShards {
     }
 
     /// Runs all steps before `end` on this thread.
-    fn run_serially(&mut self, end: Time) -> Result<(), ClusterError> {
+    fn run_serially(&mut self, end: Time) -> Result<(), Error> {
         while let Some(step_end) = end_of_step(self.next_at(), self.step, end) {
             for number in 0..self.shards.len() {
                 self.with_shard(number, |shard| shard.run_step(step_end))?;
@@ -73,7 +73,7 @@ impl SteppedShards {
     }
 
     /// Runs all steps before `end` with one thread per shard.
-    fn run_in_parallel(&mut self, end: Time) -> Result<(), ClusterError> {
+    fn run_in_parallel(&mut self, end: Time) -> Result<(), Error> {
         let began = Instant::now();
         let barrier = &Barrier::new(self.shards.len());
         let step = self.step;
@@ -87,7 +87,7 @@ impl SteppedShards {
                 let builder = thread::Builder::new().name(thread_name(number));
                 let thread = builder
                     .spawn_scoped(scope, move || (run_thread(shard, barrier, step, end), thread_cpu_time()));
-                threads.push(thread.map_err(ClusterError::NoThread)?);
+                threads.push(thread.map_err(Error::no_thread)?);
             }
 
             for (number, thread) in threads.into_iter().enumerate() {
@@ -99,7 +99,7 @@ impl SteppedShards {
                     Err(_) => self.lost_shard = Some(number),
                 }
             }
-            Ok(())
+            Ok::<_, Error>(())
         })?;
 
         self.contention.record(self.shards.len(), began.elapsed(), waited);
@@ -107,11 +107,7 @@ impl SteppedShards {
     }
 
     /// Runs `work` on this thread, treating a panic as it would on a shard thread.
-    fn with_shard(
-        &mut self,
-        number: usize,
-        work: impl FnOnce(&mut SteppedShard),
-    ) -> Result<(), ClusterError> {
+    fn with_shard(&mut self, number: usize, work: impl FnOnce(&mut SteppedShard)) -> Result<(), Error> {
         self.check()?;
         if catch_unwind(AssertUnwindSafe(|| work(&mut self.shards[number]))).is_err() {
             self.lost_shard = Some(number);
@@ -119,7 +115,7 @@ impl SteppedShards {
         self.check()
     }
 
-    fn check(&self) -> Result<(), ClusterError> {
+    fn check(&self) -> Result<(), Error> {
         self.lost_shard.map_or(Ok(()), |number| Err(shard_panicked(number)))
     }
 
@@ -139,7 +135,7 @@ impl Shards for SteppedShards {
         self.now
     }
 
-    fn advance_to(&mut self, until: Time) -> Result<(), ClusterError> {
+    fn advance_to(&mut self, until: Time) -> Result<(), Error> {
         self.check()?;
 
         let end = Time(until.nanos().saturating_add(1));
@@ -158,7 +154,7 @@ impl Shards for SteppedShards {
         self.helper_cpu_time
     }
 
-    fn send(&mut self, shard: usize, request: ShardRequest) -> Result<(), ClusterError> {
+    fn send(&mut self, shard: usize, request: ShardRequest) -> Result<(), Error> {
         let now = self.now;
         self.with_shard(shard, |shard| shard.handle(now, request))
     }

@@ -5,10 +5,10 @@
 use std::{fmt, sync::Arc, time::Duration};
 
 use rumormill_harness::{
-    Backend, Error, IN_PROGRESS_LOGS_DIR, Progress, ResourceNeeds, Resources, Variant, network,
-    raise_descriptor_limit,
+    Backend, IN_PROGRESS_LOGS_DIR, Progress, ResourceNeeds, Resources, Variant,
+    comparison::unsupported_trace, network, raise_descriptor_limit,
 };
-use rumormill_protocol::{ExternalDeclaration, IpVersion};
+use rumormill_protocol::{Error, ExternalDeclaration, IpVersion};
 use rumormill_results::{Metric, MetricGroup, Problem, Run, metric};
 use rumormill_scenario::{BackendKind, Boot, Fault, FaultKind, Scenario, TraceValue, Values};
 use tracing::info;
@@ -180,7 +180,7 @@ pub fn protocol(program: &str) -> String {
 /// Fails if the recipe cannot be read or the program cannot run the scenario.
 pub fn variant(scenario: &Scenario) -> Result<Variant, Error> {
     let (name, mut recipe) = Recipe::load(&scenario.protocol)?;
-    recipe.configure(scenario).map_err(Error::input)?;
+    recipe.configure(scenario)?;
     validate(&name, &recipe, scenario)?;
 
     let mut scenario = scenario.clone();
@@ -225,7 +225,7 @@ fn check_trace(name: &str, scenario: &Scenario, unsupported: &[UnsupportedSettin
         ),
     ] {
         if is_needed && unsupported.contains(&feature) {
-            return Err(Error::unsupported_trace(name, events));
+            return Err(unsupported_trace(name, events));
         }
     }
 
@@ -233,10 +233,7 @@ fn check_trace(name: &str, scenario: &Scenario, unsupported: &[UnsupportedSettin
         .traced_workload()
         .is_some_and(|trace| trace.outline.peak_writes_per_second > CONCURRENT_WRITES_MAX)
     {
-        return Err(Error::unsupported_trace(
-            name,
-            &format!("bursts of over {CONCURRENT_WRITES_MAX} writes"),
-        ));
+        return Err(unsupported_trace(name, &format!("bursts of over {CONCURRENT_WRITES_MAX} writes")));
     }
     Ok(())
 }

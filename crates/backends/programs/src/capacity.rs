@@ -2,8 +2,8 @@
 //!
 //! A program is an unmodified third-party executable, such as Serf, that runs as a node.
 
-use rumormill_harness::{Error, Resources, SPARE_DESCRIPTORS, describe_size};
-use rumormill_protocol::units;
+use rumormill_harness::{Resources, SPARE_DESCRIPTORS, describe_size};
+use rumormill_protocol::{Error, units};
 use rumormill_scenario::Scenario;
 
 use crate::DESCRIPTORS_PER_NODE;
@@ -37,6 +37,8 @@ pub(crate) fn check(scenario: &Scenario, available: &Resources) -> Result<(), Er
 
 #[cfg(test)]
 mod tests {
+    use rumormill_protocol::ErrorKind;
+
     use super::*;
     use crate::testing::builder;
 
@@ -55,7 +57,7 @@ mod tests {
             let mut builder = builder("idle");
             builder.set(&format!("cluster.nodes={nodes}")).expect("a valid size");
             let failure = check(&builder.finish().expect("a valid scenario"), &machine()).err()?;
-            assert!(matches!(failure, Error::Input { .. }));
+            assert!(matches!(failure, Error { kind: ErrorKind::Input, .. }));
             Some(failure.to_string())
         };
 

@@ -4,9 +4,9 @@
 
 use std::{collections::BTreeSet, path::PathBuf, slice, sync::Arc, time::Duration};
 
-use rumormill_harness::{Action, Cluster, ClusterError, Interrupted};
+use rumormill_harness::{Action, Cluster, Interrupted};
 use rumormill_net::NetworkConfig;
-use rumormill_protocol::{Command, NodeId, Status, WarmBoot};
+use rumormill_protocol::{Command, Error, NodeId, Status, WarmBoot};
 
 use crate::{
     cluster::{MatchedLines, Matches, ProgramCluster},
@@ -42,11 +42,11 @@ pub struct CheckReport {
 /// Why a check stopped early.
 enum CheckError {
     Failed(String),
-    Cluster(ClusterError),
+    Cluster(Error),
 }
 
-impl From<ClusterError> for CheckError {
-    fn from(error: ClusterError) -> Self {
+impl From<Error> for CheckError {
+    fn from(error: Error) -> Self {
         Self::Cluster(error)
     }
 }
@@ -61,7 +61,7 @@ pub fn check(
     logs: PathBuf,
     interrupted: Interrupted,
     notify: &mut dyn FnMut(&str),
-) -> Result<CheckReport, ClusterError> {
+) -> Result<CheckReport, Error> {
     let recipe = Arc::new(recipe);
     let cluster = ProgramCluster::launch(ProgramClusterSpec {
         recipe: recipe.clone(),
@@ -232,15 +232,11 @@ fn count(found: &Matches, line_kind: LineKind) -> u64 {
 }
 
 /// Runs the cluster for this time, or until the user interrupts it.
-fn advance(
-    cluster: &mut ProgramCluster,
-    time: Duration,
-    interrupted: &Interrupted,
-) -> Result<(), ClusterError> {
+fn advance(cluster: &mut ProgramCluster, time: Duration, interrupted: &Interrupted) -> Result<(), Error> {
     let end = cluster.now() + time;
     while cluster.now() < end {
         if interrupted() {
-            return Err(ClusterError::Interrupted);
+            return Err(Error::interrupted());
         }
         cluster.advance_to(end.min(cluster.now() + POLL_INTERVAL))?;
     }

@@ -18,10 +18,10 @@ use std::{
 
 use nix::sys::signal::Signal;
 use rumormill_harness::{
-    Action, Capabilities, Cluster, ClusterError, CounterSnapshot, Inspection, InterfaceCounter, NodeSnapshot,
-    ProcessMeter, Stall, StallMonitor, TimedEvent, processes_in,
+    Action, Capabilities, Cluster, CounterSnapshot, Inspection, InterfaceCounter, NodeSnapshot, ProcessMeter,
+    Stall, StallMonitor, TimedEvent, processes_in,
 };
-use rumormill_protocol::{Command, NodeId, Status, Time};
+use rumormill_protocol::{Command, Error, NodeId, Status, Time};
 use rumormill_results::{Histogram, MachineUsage, Problem};
 use rumormill_scenario::Clock;
 use tracing::{debug, info};
@@ -65,7 +65,7 @@ pub(crate) struct MatchedLines {
 
 /// Creates and connects the nodes' namespaces without starting any program. The returned [`UnexpectedExits`]
 /// can be read after the run.
-pub fn launch(spec: ProgramClusterSpec) -> Result<(Box<dyn Cluster>, UnexpectedExits), ClusterError> {
+pub fn launch(spec: ProgramClusterSpec) -> Result<(Box<dyn Cluster>, UnexpectedExits), Error> {
     let cluster = ProgramCluster::launch(spec)?;
     let unexpected_exits = cluster.unexpected_exits.clone();
     Ok((Box::new(cluster), unexpected_exits))
@@ -156,13 +156,13 @@ impl ProgramCluster {
     }
 
     /// Processes log lines, starts queued nodes and reaps exited programs.
-    fn poll_programs(&mut self) -> Result<(), ClusterError> {
+    fn poll_programs(&mut self) -> Result<(), Error> {
         if !self.switch.is_running() {
-            return Err(ClusterError::WorkerExited("the switch".to_owned()));
+            return Err(Error::failed("the switch exited unexpectedly"));
         }
         if self.watchdog.has_fired() {
-            let problem = "the programs exceeded their time limit and were killed\nhint: use fewer nodes";
-            return Err(ClusterError::Programs(problem.to_owned()));
+            let problem = "the programs exceeded their time limit and were killed";
+            return Err(Error::failed(problem).hint("use fewer nodes"));
         }
 
         while let Ok(line) = self.lines.try_recv() {
@@ -180,7 +180,7 @@ impl ProgramCluster {
         Ok(())
     }
 
-    fn handle_log_line(&mut self, line: &LogLine) -> Result<(), ClusterError> {
+    fn handle_log_line(&mut self, line: &LogLine) -> Result<(), Error> {
         let &LogLine { at, node: id, generation, line_kind, ref subject } = line;
         let is_subject_known = match line_kind {
             LineKind::Alive | LineKind::Suspect | LineKind::Dead | LineKind::Left => {
@@ -206,7 +206,7 @@ impl ProgramCluster {
                 if !std::mem::replace(&mut node.is_ready, true) {
                     debug!(node = %id, "program is ready");
                     node.run_post_start(&self.context).map_err(|error| {
-                        ClusterError::system("cannot run the recipe's post-start commands", error)
+                        Error::system("cannot run the recipe's post-start commands", error)
                     })?;
                     if generation > 0 {
                         self.handle_restart(id, at);
@@ -309,12 +309,11 @@ impl ProgramCluster {
     }
 
     /// Collects exited programs and reports those that weren't asked to leave.
-    fn reap(&mut self) -> Result<(), ClusterError> {
+    fn reap(&mut self) -> Result<(), Error> {
         for node in &mut self.nodes {
             let Some(process) = &mut node.process else { continue };
-            let Some(status) = process
-                .poll_exit()
-                .map_err(|error| ClusterError::system("cannot wait for a program", error))?
+            let Some(status) =
+                process.poll_exit().map_err(|error| Error::system("cannot wait for a program", error))?
             else {
                 continue;
             };
@@ -331,7 +330,7 @@ impl ProgramCluster {
             let log = tail(&self.context.reader.file(name));
             let problem = Problem::ProgramEnded { node: name.clone(), exit: describe_exit(status), log };
             if !self.has_booted {
-                return Err(ClusterError::Programs(problem.to_string()));
+                return Err(Error::failed(problem.to_string()));
             }
             self.unexpected_exits.add(problem);
         }
@@ -413,7 +412,7 @@ impl Cluster for ProgramCluster {
         Time::ZERO + self.context.epoch.elapsed()
     }
 
-    fn advance_to(&mut self, until: Time) -> Result<(), ClusterError> {
+    fn advance_to(&mut self, until: Time) -> Result<(), Error> {
         loop {
             self.poll_programs()?;
             let left = until - self.now();
@@ -424,13 +423,13 @@ impl Cluster for ProgramCluster {
         }
     }
 
-    fn act(&mut self, id: NodeId, action: Action) -> Result<(), ClusterError> {
+    fn act(&mut self, id: NodeId, action: Action) -> Result<(), Error> {
         let node = &mut self.nodes[id.index()];
         match action {
             Action::Command(command) => {
                 return self
                     .run_command(id, command)
-                    .map_err(|error| ClusterError::system("cannot run a recipe command", error));
+                    .map_err(|error| Error::system("cannot run a recipe command", error));
             }
             Action::Crash => self.crash(id),
             Action::Kill => self.kill(id),
@@ -495,11 +494,9 @@ impl Cluster for ProgramCluster {
         }
     }
 
-    fn snapshot(&mut self) -> Result<CounterSnapshot, ClusterError> {
-        let counters_by_node = self
-            .switch
-            .counters_by_node()
-            .ok_or_else(|| ClusterError::WorkerExited("the switch".to_owned()))?;
+    fn snapshot(&mut self) -> Result<CounterSnapshot, Error> {
+        let counters_by_node =
+            self.switch.counters_by_node().ok_or_else(|| Error::failed("the switch exited unexpectedly"))?;
         let mut nodes = Vec::new();
         for (node, traffic_counters) in self.nodes.iter().zip(counters_by_node) {
             let alive = node.view.alive_count();
@@ -519,7 +516,7 @@ impl Cluster for ProgramCluster {
         for host in &self.context.hosts {
             let counters = host.counters();
             let counters =
-                counters.map_err(|error| ClusterError::system("cannot read the kernel's counters", error))?;
+                counters.map_err(|error| Error::system("cannot read the kernel's counters", error))?;
             interface.wire_bytes += counters.received_bytes;
             kernel_drops += counters.dropped;
         }
@@ -534,7 +531,7 @@ impl Cluster for ProgramCluster {
         })
     }
 
-    fn inspect(&mut self, members: &[NodeId], writers: &[NodeId]) -> Result<Vec<Inspection>, ClusterError> {
+    fn inspect(&mut self, members: &[NodeId], writers: &[NodeId]) -> Result<Vec<Inspection>, Error> {
         let mut inspections = Vec::new();
         for node in self.running_nodes() {
             let mut statuses = Vec::new();

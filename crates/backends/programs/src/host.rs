@@ -16,12 +16,10 @@ use nix::{
 };
 use procfs_core::{FromRead, net::InterfaceDeviceStatus};
 use rumormill_harness::{Interrupted, host_name};
+use rumormill_protocol::Error;
 use tun_rs::{DeviceBuilder, SyncDevice};
 
-use crate::{
-    ProgramError,
-    address::{PREFIX_BITS, address},
-};
+use crate::address::{PREFIX_BITS, address};
 
 /// Length of the TUN transmit queue. The kernel drops packets beyond it.
 const QUEUE_PACKETS: u32 = 10_000;
@@ -62,7 +60,7 @@ impl VirtualHost {
         count: usize,
         congestion_control: &str,
         interrupted: &Interrupted,
-    ) -> Result<(Vec<Self>, Vec<SyncDevice>), ProgramError> {
+    ) -> Result<(Vec<Self>, Vec<SyncDevice>), Error> {
         // `unshare` moves the calling thread into the new namespace, so use a throwaway thread.
         let numbers = (0..count).take_while(|_| !interrupted());
         let created = thread::scope(|scope| {
@@ -72,17 +70,24 @@ impl VirtualHost {
         let created = created.map_err(|source| match source.raw_os_error().map(Errno::from_raw) {
             // These are resource limits, so running as root wouldn't help.
             Some(Errno::EMFILE | Errno::ENFILE | Errno::ENOSPC | Errno::ENOMEM) => {
-                ProgramError::System { what: "create the nodes' network namespaces", source }
+                Error::system("cannot create the nodes' network namespaces", source)
             }
-            _ => ProgramError::Rejected { what: "create the nodes' network namespaces", source },
+            _ => permission_error("create the nodes' network namespaces", source),
         })?;
 
         let (hosts, devices): (Vec<Self>, _) = created.into_iter().unzip();
         for host in &hosts {
             let set = host.run_inside(|| fs::write(CONGESTION_CONTROL, congestion_control));
-            set.map_err(|source| ProgramError::CongestionControl {
-                name: congestion_control.to_owned(),
-                source,
+            set.map_err(|source| {
+                let name = congestion_control;
+                Error::conflict(
+                    "network.congestion_control",
+                    format!("is `{name}`, but the kernel rejected it: {source}"),
+                    format!(
+                        "use `reno`, or run `modprobe tcp_{name}` and `sysctl \
+                         net.ipv4.tcp_allowed_congestion_control='reno {name}'` as root"
+                    ),
+                )
             })?;
         }
 
@@ -164,6 +169,14 @@ impl Counters {
     }
 }
 
+/// The error for a missing permission to do `what`.
+pub(crate) fn permission_error(what: &str, cause: impl Into<io::Error>) -> Error {
+    Error::input(format!("cannot {what}: {}", cause.into())).hint(
+        "run rumormill as root, or allow user namespaces (`sysctl kernel.unprivileged_userns_clone=1 \
+         kernel.apparmor_restrict_unprivileged_userns=0`) and TUN devices (`modprobe tun; chmod 0666 \
+         /dev/net/tun`)",
+    )
+}
 #[cfg(test)]
 mod tests {
     use super::*;

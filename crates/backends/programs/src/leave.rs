@@ -2,7 +2,6 @@
 //!
 //! A [recipe](crate::Recipe) is a TOML file that describes how to run a third-party program as a node.
 
-use anyhow::anyhow;
 use nix::sys::signal::Signal;
 use serde::Deserialize;
 
@@ -19,13 +18,13 @@ pub enum LeaveMethod {
 }
 
 impl TryFrom<Template> for LeaveMethod {
-    type Error = anyhow::Error;
+    type Error = String;
 
-    fn try_from(text: Template) -> anyhow::Result<Self> {
+    fn try_from(text: Template) -> Result<Self, String> {
         let Some(name) = text.strip_prefix("signal ") else { return Ok(Self::Command(text)) };
         let signal = format!("SIG{name}").parse().map(Self::Signal);
         signal.map_err(|_| {
-            anyhow!("invalid signal `{name}` for `leave`\nhint: expected a name such as `INT` or `TERM`")
+            format!("invalid signal `{name}` for `leave`, expected a name such as `INT` or `TERM`")
         })
     }
 }

@@ -1,7 +1,7 @@
 //! Regular expressions for matching log lines.
 
-use anyhow::bail;
 use regex_lite::{Regex, escape};
+use rumormill_protocol::Error;
 use serde::{Deserialize, Deserializer, de};
 
 use crate::template::Template;
@@ -15,11 +15,13 @@ pub struct Pattern {
 }
 
 impl Pattern {
-    fn new(text: Template, name: &str, ip: &str) -> anyhow::Result<Self> {
+    fn new(text: Template, name: &str, ip: &str) -> Result<Self, Error> {
         let filled = text.fill(&[("name", &escape(name)), ("ip", &escape(ip))]);
         match Regex::new(&filled) {
             Ok(regex) => Ok(Self { text, regex }),
-            Err(error) => bail!("invalid regular expression `{filled}`: {error}"),
+            Err(error) => {
+                return Err(Error::input(format!("invalid regular expression `{filled}`: {error}")));
+            }
         }
     }
 
@@ -52,7 +54,8 @@ impl Pattern {
 impl<'de> Deserialize<'de> for Pattern {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         // Compile the pattern with a sample name and address, to report errors while the recipe is read.
-        Self::new(Template::deserialize(deserializer)?, "n0", "10.77.0.1").map_err(de::Error::custom)
+        Self::new(Template::deserialize(deserializer)?, "n0", "10.77.0.1")
+            .map_err(|error| de::Error::custom(error.message))
     }
 }
 

@@ -7,10 +7,9 @@ use std::{
     path::{Component, Path},
 };
 
-use anyhow::{Context, anyhow, bail};
 use regex_lite::Regex;
-use rumormill_harness::{Error, stem};
-use rumormill_protocol::{NodeKind, RECIPE_SUFFIX};
+use rumormill_harness::stem;
+use rumormill_protocol::{Error, NodeKind, RECIPE_SUFFIX};
 use rumormill_scenario::Scenario;
 use serde::{Deserialize, Deserializer};
 use tracing::debug;
@@ -134,10 +133,6 @@ impl Recipe {
     /// # Errors
     /// Fails if the recipe doesn't exist or is invalid.
     pub fn load(given: &str) -> Result<(String, Self), Error> {
-        Self::find(given).map_err(Error::input)
-    }
-
-    fn find(given: &str) -> anyhow::Result<(String, Self)> {
         let path = Path::new(given);
         for (name, text) in BUILT_IN {
             if given.strip_suffix(RECIPE_SUFFIX).unwrap_or(given) == name {
@@ -147,58 +142,47 @@ impl Recipe {
 
         if NodeKind::from_name(given) != NodeKind::Program {
             let names: Vec<_> = Self::built_in().collect();
-            bail!(
-                "unknown recipe `{}`\nhint: expected a .toml file or one of {}",
-                given.escape_debug(),
-                names.join(", ")
-            );
+            return Err(Error::input(format!("unknown recipe `{}`", given.escape_debug()))
+                .hint(format!("expected a .toml file or one of {}", names.join(", "))));
         }
 
         // The stem names both the program and its log directory, so it must be a safe path component.
         let Some(name) = stem(path) else {
-            bail!(
-                "invalid recipe file name `{}`\n\
-                 hint: the name must not begin with a dot or contain control characters",
-                given.escape_debug()
-            );
+            return Err(Error::input(format!("invalid recipe file name `{}`", given.escape_debug()))
+                .hint("the name must not begin with a dot or contain control characters"));
         };
 
         let (text, here) = read(path).map_err(|error| {
             let names: Vec<_> = Self::built_in().collect();
-            anyhow::anyhow!(
-                "cannot read recipe `{given}`: {error}\nhint: expected a .toml file or one of {}",
-                names.join(", ")
-            )
+            Error::input(format!("cannot read recipe `{given}`: {error}"))
+                .hint(format!("expected a .toml file or one of {}", names.join(", ")))
         })?;
         if text.len() as u64 > FILE_BYTES_MAX {
-            bail!("recipe `{given}` is larger than {FILE_BYTES_MAX} bytes");
+            return Err(Error::input(format!("recipe `{given}` is larger than {FILE_BYTES_MAX} bytes")));
         }
 
-        let recipe = Self::parse(&text).with_context(|| given.to_owned())?;
+        let recipe = Self::parse(&text).map_err(|error| error.context(given))?;
         Ok((name.to_owned(), Self { here, ..recipe }))
     }
 
     /// Parses and validates a recipe.
-    pub(crate) fn parse(text: &str) -> anyhow::Result<Self> {
+    pub(crate) fn parse(text: &str) -> Result<Self, Error> {
         let recipe: Self = toml::from_str(text).map_err(|error| {
             let line = error.span().map(|span| 1 + text[..span.start].matches('\n').count());
             let position = line.map(|line| format!("line {line}: ")).unwrap_or_default();
-
-            // Join toml's multi-line messages, but keep our own hints on a separate line.
-            let parts: Vec<_> =
-                error.message().split("\nhint: ").map(|part| part.replace('\n', " ")).collect();
-            anyhow!("{position}{}", parts.join("\nhint: "))
+            Error::input(position + &error.message().replace('\n', " "))
         })?;
 
         recipe.check().map(|()| recipe)
     }
 
     /// Replaces the default settings with the scenario's.
-    pub(crate) fn configure(&mut self, scenario: &Scenario) -> anyhow::Result<()> {
+    pub(crate) fn configure(&mut self, scenario: &Scenario) -> Result<(), Error> {
         for (name, value) in &mut self.node {
             let explicit = scenario.node.explicit_text(name);
             if scenario.groups.iter().any(|group| group.node.explicit_text(name) != explicit) {
-                bail!("`group.node.{name}` is not supported by programs\nhint: set `node.{name}` instead");
+                return Err(Error::input(format!("`group.node.{name}` is not supported by programs"))
+                    .hint(format!("set `node.{name}` instead")));
             }
             if let Some(explicit) = explicit {
                 *value = explicit;
@@ -267,7 +251,7 @@ impl Recipe {
     pub fn query_version(&self) -> Result<Option<String>, Error> {
         let Some(command) = &self.version else { return Ok(None) };
         let output = shell(command, Path::new("."), &[]).output();
-        let output = output.with_context(|| format!("cannot run `{command}`")).map_err(Error::input)?;
+        let output = output.map_err(|error| Error::input(format!("cannot run `{command}`: {error}")))?;
         debug!(command, %output.status, "queried the program's version");
 
         if output.status.success() {
@@ -277,12 +261,11 @@ impl Recipe {
         }
 
         let errors = String::from_utf8_lossy(&output.stderr);
-        let fix =
-            self.install.as_ref().map(|install| format!("\nhint: install the program with `{install}`"));
-        Err(Error::input(format!("`{command}` failed: {}{}", errors.trim(), fix.unwrap_or_default())))
+        let fix = self.install.as_ref().map(|install| format!("install the program with `{install}`"));
+        Err(Error::input(format!("`{command}` failed: {}", errors.trim())).with_hints(fix))
     }
 
-    fn check(&self) -> anyhow::Result<()> {
+    fn check(&self) -> Result<(), Error> {
         let EventPatterns { alive, suspect, refute: _, dead, left, value } = &self.events;
         let capturing = [
             ("identity", &self.identity),
@@ -295,35 +278,36 @@ impl Recipe {
         let view = self.view.as_ref().map(|view| ("view.alive", &view.alive));
         let capturing = capturing.into_iter().filter_map(|(key, pattern)| Some((key, pattern.as_ref()?)));
         if let Some((key, _)) = capturing.chain(view).find(|(_, pattern)| !pattern.has_capture_group()) {
-            bail!("`{key}` has no capture group\nhint: capture the name with a group such as `(\\S+)`");
+            return Err(Error::input(format!("`{key}` has no capture group"))
+                .hint("capture the name with a group such as `(\\S+)`"));
         }
 
         if let Some(name) = self.files.keys().find(|name| !is_plain_file_name(name)) {
-            bail!(
-                "invalid name `{}` in `files`\nhint: expected a plain file name without a directory",
-                name.escape_debug()
-            );
+            return Err(Error::input(format!("invalid name `{}` in `files`", name.escape_debug()))
+                .hint("expected a plain file name without a directory"));
         }
 
         let placeholders = ["name", "ip", "seed_name", "seed_ip", "ips", "index", "nodes", "dir", "here"];
         for (key, command) in self.commands() {
-            command.check(&placeholders).context(key)?;
+            command.check(&placeholders).map_err(|error| error.context(key))?;
         }
         self.check_settings()?;
 
         if let Some(write) = &self.write {
-            write.check(&[&placeholders[..], &["key", "value", "payload"]].concat()).context("write")?;
+            write
+                .check(&[&placeholders[..], &["key", "value", "payload"]].concat())
+                .map_err(|error| error.context("write"))?;
         }
         if self.keeps_state
             && (value.is_none() || self.write.as_ref().is_none_or(|write| !write.mentions("key")))
         {
-            bail!("`keeps_state` requires `events.value`, and a `write` that uses `{{key}}`");
+            return Err(Error::input(
+                "`keeps_state` requires `events.value`, and a `write` that uses `{key}`",
+            ));
         }
         if self.numbers_writes() && !self.keeps_state {
-            bail!(
-                "`write` does not use `{{value}}`\n\
-                 hint: pass `{{value}}` to the program so that nodes can log the write by name"
-            );
+            return Err(Error::input("`write` does not use `{value}`")
+                .hint("pass `{value}` to the program so that nodes can log the write by name"));
         }
         Ok(())
     }
@@ -340,7 +324,7 @@ impl Recipe {
     }
 
     /// Scenarios are untrusted, and their values end up in shell commands.
-    fn check_settings(&self) -> anyhow::Result<()> {
+    fn check_settings(&self) -> Result<(), Error> {
         let commands = self.commands().into_iter().map(|(_, command)| command);
         let templates = commands.chain(&self.write).chain(self.env.values()).chain(self.files.values());
         let mut used: BTreeSet<_> =
@@ -348,17 +332,19 @@ impl Recipe {
 
         for (name, value) in &self.node {
             if !used.remove(name.as_str()) {
-                bail!("`node.{name}` is never used\nhint: pass `{{node.{name}}}` to the program");
+                return Err(Error::input(format!("`node.{name}` is never used"))
+                    .hint(format!("pass `{{node.{name}}}` to the program")));
             }
             if !is_plain_word(value) {
-                bail!(
-                    "`node.{name}` is {value:?}, which is not safe to pass to a program\n\
-                     hint: a value must match [A-Za-z0-9][A-Za-z0-9._-]*"
-                );
+                return Err(Error::input(format!(
+                    "`node.{name}` is {value:?}, which is not safe to pass to a program"
+                ))
+                .hint("a value must match [A-Za-z0-9][A-Za-z0-9._-]*"));
             }
         }
         if let Some(name) = used.first() {
-            bail!("`{{node.{name}}}` has no default\nhint: add `{name}` to the recipe's `[node]` table");
+            return Err(Error::input(format!("`{{node.{name}}}` has no default"))
+                .hint(format!("add `{name}` to the recipe's `[node]` table")));
         }
         Ok(())
     }

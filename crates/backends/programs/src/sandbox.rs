@@ -29,11 +29,11 @@ use nix::{
     },
     unistd::{Pid, getegid, geteuid},
 };
+use rumormill_protocol::Error;
 use tracing::debug;
 
 use crate::{
-    ProgramError,
-    host::VirtualHost,
+    host::{VirtualHost, permission_error},
     spec::{RENO, never_interrupted},
 };
 
@@ -71,30 +71,30 @@ pub fn serve_as_init() -> bool {
 ///
 /// # Errors
 /// Fails if the system doesn't allow namespaces.
-pub fn enter_sandbox() -> Result<Option<u8>, ProgramError> {
+pub fn enter_sandbox() -> Result<Option<u8>, Error> {
     if env::var_os(ROLE_ENV_VAR).is_some_and(|role| role == COORDINATOR) && parent_id() == 0 {
         let nothing = None::<&str>;
         mount(nothing, "/", nothing, MsFlags::MS_REC | MsFlags::MS_PRIVATE, nothing)
             .and_then(|()| mount(Some("proc"), "/proc", Some("proc"), MsFlags::empty(), nothing))
-            .map_err(|errno| ProgramError::Rejected {
-                what: "mount /proc in the sandbox",
-                source: errno.into(),
-            })?;
+            .map_err(|errno| permission_error("mount /proc in the sandbox", errno))?;
 
         // Create one host now to detect missing permissions before the run starts.
         return VirtualHost::all(1, RENO, &never_interrupted()).map(|_| None);
     }
 
-    let program = env::current_exe()
-        .map_err(|source| ProgramError::System { what: "locate this executable", source })?;
+    let program =
+        env::current_exe().map_err(|source| Error::system("cannot locate this executable", source))?;
     unshare_namespaces()?;
 
     debug!("re-executing in a sandbox");
     let status = supervise(&program);
-    let status = status.map_err(|source| ProgramError::System { what: "start the sandbox", source })?;
+    let status = status.map_err(|source| Error::system("cannot start the sandbox", source))?;
     match status.code() {
         Some(code) => Ok(Some(u8::try_from(code).unwrap_or(u8::MAX))),
-        None => Err(ProgramError::Killed(status.signal().unwrap_or_default())),
+        None => Err(Error::failed(format!(
+            "the run was killed by signal {}, and all of its programs have been stopped",
+            status.signal().unwrap_or_default()
+        ))),
     }
 }
 
@@ -115,7 +115,7 @@ fn supervise(program: &Path) -> io::Result<ExitStatus> {
 
 /// Creates new PID and mount namespaces for the children of this process. Without root, this needs a user
 /// namespace.
-fn unshare_namespaces() -> Result<(), ProgramError> {
+fn unshare_namespaces() -> Result<(), Error> {
     let own = CloneFlags::CLONE_NEWPID | CloneFlags::CLONE_NEWNS;
     let user = geteuid();
     let group = getegid();
@@ -125,13 +125,13 @@ fn unshare_namespaces() -> Result<(), ProgramError> {
     if needs_user {
         result = unshare(own | CloneFlags::CLONE_NEWUSER);
     }
-    result.map_err(|errno| ProgramError::Rejected { what: "create namespaces", source: errno.into() })?;
+    result.map_err(|errno| permission_error("create namespaces", errno))?;
 
     if needs_user {
         fs::write("/proc/self/setgroups", "deny")
             .and_then(|()| fs::write("/proc/self/uid_map", format!("0 {user} 1")))
             .and_then(|()| fs::write("/proc/self/gid_map", format!("0 {group} 1")))
-            .map_err(|source| ProgramError::Rejected { what: "become root in a user namespace", source })?;
+            .map_err(|source| permission_error("become root in a user namespace", source))?;
     }
     Ok(())
 }

@@ -4,7 +4,6 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use anyhow::Context;
 use rumormill_protocol::parse_duration;
 use serde::Deserialize;
 
@@ -21,8 +20,8 @@ pub struct SteadyAfter {
 #[derive(Deserialize)]
 #[serde(
     untagged,
-    expecting = "invalid value for `steady_after`\n\
-         hint: expected a duration such as \"2m\", or a table such as { 32 = \"1m\", 64 = \"90s\" }"
+    expecting = "invalid value for `steady_after`, \
+         expected a duration such as \"2m\", or a table such as { 32 = \"1m\", 64 = \"90s\" }"
 )]
 enum RawSteadyAfter {
     Always(String),
@@ -30,9 +29,9 @@ enum RawSteadyAfter {
 }
 
 impl TryFrom<RawSteadyAfter> for SteadyAfter {
-    type Error = anyhow::Error;
+    type Error = String;
 
-    fn try_from(given: RawSteadyAfter) -> anyhow::Result<Self> {
+    fn try_from(given: RawSteadyAfter) -> Result<Self, String> {
         let given = match given {
             RawSteadyAfter::Always(time) => BTreeMap::from([(usize::MAX.to_string(), time)]),
             RawSteadyAfter::BySize(times) => times,
@@ -40,14 +39,14 @@ impl TryFrom<RawSteadyAfter> for SteadyAfter {
 
         let mut times = BTreeMap::new();
         for (nodes, time) in given {
-            let size = nodes.parse().ok().with_context(|| {
-                format!("invalid cluster size `{nodes}` in `steady_after`\nhint: expected an integer")
+            let size = nodes.parse().ok().ok_or_else(|| {
+                format!("invalid cluster size `{nodes}` in `steady_after`, expected an integer")
             })?;
             let parsed = parse_duration(&time).ok().filter(|time| *time <= TIME_MAX);
-            let parsed = parsed.with_context(|| {
+            let parsed = parsed.ok_or_else(|| {
                 format!(
-                    "invalid value `{time}` for `steady_after`\n\
-                     hint: expected a duration of at most 1h, such as \"2m\""
+                    "invalid value `{time}` for `steady_after`, \
+                     expected a duration of at most 1h, such as \"2m\""
                 )
             })?;
             times.insert(size, parsed);
@@ -101,7 +100,7 @@ mod tests {
         {
             let found = parse(mistake).expect_err("input should be rejected");
             assert!(found.contains(problem), "{found}");
-            assert!(found.contains("\nhint: "), "{found}");
+            assert!(found.contains(", "), "{found}");
         }
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! A [recipe](crate::Recipe) is a TOML file that describes how to run a third-party program as a node.
 
-use anyhow::bail;
+use rumormill_protocol::Error;
 use serde::Deserialize;
 
 /// A string with placeholders such as `{name}`.
@@ -47,10 +47,11 @@ impl Template {
     }
 
     /// Returns an error if the text has an unknown placeholder other than a setting.
-    pub(crate) fn check(&self, known: &[&str]) -> anyhow::Result<()> {
+    pub(crate) fn check(&self, known: &[&str]) -> Result<(), Error> {
         match self.names().find(|name| !known.contains(name) && !name.starts_with("node.")) {
             Some(name) => {
-                bail!("unknown placeholder `{{{name}}}`\nhint: expected one of {{{}}}", known.join("}, {"))
+                return Err(Error::input(format!("unknown placeholder `{{{name}}}`"))
+                    .hint(format!("expected one of {{{}}}", known.join("}, {"))));
             }
             None => Ok(()),
         }

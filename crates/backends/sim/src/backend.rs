@@ -8,10 +8,10 @@ use std::{
 };
 
 use rumormill_harness::{
-    Backend, Cluster, Error, Progress, ResourceNeeds, Resources, SPARE_DESCRIPTORS, Variant, cores, network,
+    Backend, Cluster, Progress, ResourceNeeds, Resources, SPARE_DESCRIPTORS, Variant, cores, network,
 };
 use rumormill_net::{QuicTemplate, tls::null, transport};
-use rumormill_protocol::{IpVersion, MakeNode, NodeId, PoolConfig, Transport};
+use rumormill_protocol::{Error, IpVersion, MakeNode, NodeId, PoolConfig, Transport};
 use rumormill_results::{Problem, Run};
 use rumormill_scenario::{BackendKind, Fidelity, RunSettings, Scenario};
 
@@ -81,8 +81,7 @@ impl Backend for Sim {
         let problem =
             self.check_memory(&variant.scenario, factory, Resources::current().usable_memory_bytes());
         problem.map_err(|why| {
-            Error::input(why)
-                .hint("lower `cluster.nodes`, the state size or the write rate, or free some memory")
+            why.hint("lower `cluster.nodes`, the state size or the write rate, or free some memory")
                 .hint("`run`, `compare` and `load` skip this check with `--force`")
         })
     }

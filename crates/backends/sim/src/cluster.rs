@@ -7,13 +7,13 @@ use std::{
 };
 
 use rumormill_harness::{
-    Action, Capabilities, Cluster, ClusterError, ContentionDetector, CounterSnapshot, Inspection,
-    ProcessMeter, ProgressSample, TimedEvent, processes_in,
+    Action, Capabilities, Cluster, ContentionDetector, CounterSnapshot, Inspection, ProcessMeter,
+    ProgressSample, TimedEvent, processes_in,
 };
 use rumormill_net::{
     NetworkConfig, PacketLog, QuicNode, QuicTemplate, StateQuery, StateReader, StateReport, TrafficCounters,
 };
-use rumormill_protocol::{ExternalRuntime, IpVersion, NodeId, Time, Transport};
+use rumormill_protocol::{Error, ExternalRuntime, IpVersion, NodeId, Time, Transport};
 use rumormill_results::MachineUsage;
 
 use crate::{
@@ -209,7 +209,7 @@ impl<M: SimTransport> Cluster for SimCluster<M> {
         BOOT_TIMEOUT_MIN.max(BOOT_TIMEOUT_PER_NODE * nodes as u32)
     }
 
-    fn advance_to(&mut self, until: Time) -> Result<(), ClusterError> {
+    fn advance_to(&mut self, until: Time) -> Result<(), Error> {
         let end = Time(until.nanos().saturating_add(1));
         if let [shard] = &mut self.shards[..] {
             shard.run_until(end);
@@ -227,12 +227,12 @@ impl<M: SimTransport> Cluster for SimCluster<M> {
         self.now = self.now.max(until);
 
         if let Some(why) = self.external_runtime.as_ref().and_then(|runtime| runtime.failure()) {
-            return Err(ClusterError::Library(why));
+            return Err(why);
         }
         Ok(())
     }
 
-    fn act(&mut self, node: NodeId, action: Action) -> Result<(), ClusterError> {
+    fn act(&mut self, node: NodeId, action: Action) -> Result<(), Error> {
         let shards = self.shards.len();
         self.shards[node.index() % shards].act(self.now, &self.template, node, action);
         Ok(())
@@ -258,7 +258,7 @@ impl<M: SimTransport> Cluster for SimCluster<M> {
         Some(&self.packet_log)
     }
 
-    fn snapshot(&mut self) -> Result<CounterSnapshot, ClusterError> {
+    fn snapshot(&mut self) -> Result<CounterSnapshot, Error> {
         let mut snapshot = CounterSnapshot {
             event_hash: Some(
                 self.fingerprint(|shard| {
@@ -286,13 +286,13 @@ impl<M: SimTransport> Cluster for SimCluster<M> {
         Ok(snapshot)
     }
 
-    fn sent_wire_bytes(&mut self, ip: IpVersion) -> Result<Vec<u64>, ClusterError> {
+    fn sent_wire_bytes(&mut self, ip: IpVersion) -> Result<Vec<u64>, Error> {
         let now = self.now;
         let sent = |node: &SimNode<M>| node.snapshot(now).traffic_counters.wire_bytes(ip);
         Ok(merge_by_node_id(self.map_shards(|shard| shard.nodes().iter().map(sent).collect())))
     }
 
-    fn sample_progress(&mut self) -> Result<ProgressSample, ClusterError> {
+    fn sample_progress(&mut self) -> Result<ProgressSample, Error> {
         let now = self.now;
         let by_shard = self.map_shards(|shard| {
             let mut sent = TrafficCounters::default();
@@ -316,7 +316,7 @@ impl<M: SimTransport> Cluster for SimCluster<M> {
         Ok(ProgressSample { sent, nodes: merge_by_node_id(nodes), ..ProgressSample::default() })
     }
 
-    fn query_state(&mut self, query: &StateQuery) -> Result<StateReport, ClusterError> {
+    fn query_state(&mut self, query: &StateQuery) -> Result<StateReport, Error> {
         let by_shard = self.map_shards(|shard| {
             let mut reader = StateReader::default();
             for node in shard.nodes() {
@@ -327,7 +327,7 @@ impl<M: SimTransport> Cluster for SimCluster<M> {
         Ok(by_shard.into_iter().collect())
     }
 
-    fn inspect(&mut self, members: &[NodeId], writers: &[NodeId]) -> Result<Vec<Inspection>, ClusterError> {
+    fn inspect(&mut self, members: &[NodeId], writers: &[NodeId]) -> Result<Vec<Inspection>, Error> {
         let by_shard = self.map_shards(|shard| {
             let nodes = shard.nodes().iter();
             nodes.filter_map(|node| node.lifecycle.inspect(members, writers)).collect::<Vec<_>>()

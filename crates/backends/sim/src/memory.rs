@@ -1,7 +1,7 @@
 //! Memory and CPU time estimates for a simulation.
 
-use rumormill_harness::{Error, NodeFactory, describe_size};
-use rumormill_protocol::units;
+use rumormill_harness::{NodeFactory, describe_size};
+use rumormill_protocol::{Error, units};
 use rumormill_scenario::{Fidelity, Scenario};
 
 use crate::Sim;

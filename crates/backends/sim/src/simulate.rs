@@ -3,8 +3,9 @@
 use std::{slice, sync::Arc};
 
 use rumormill_harness::{
-    Error, Interrupted, NoProgress, Progress, Registry, Variant, comparison, max_parallel_runs, pool,
+    Interrupted, NoProgress, Progress, Registry, Variant, comparison, max_parallel_runs, pool,
 };
+use rumormill_protocol::Error;
 use rumormill_results::Run;
 use rumormill_scenario::Scenario;
 

@@ -2,10 +2,11 @@
 
 use std::{fmt, sync::Arc};
 
+use rumormill_protocol::Error;
 use rumormill_results::Run;
 use rumormill_scenario::{BackendKind, Fidelity, Scenario};
 
-use crate::{Error, Progress, Variant};
+use crate::{Progress, Variant};
 
 /// An environment that runs nodes, such as the simulator, local sockets or remote hosts.
 ///

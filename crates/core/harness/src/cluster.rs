@@ -1,12 +1,11 @@
 //! The interface through which the runner controls and observes a cluster.
 
-use std::{error, io, net::SocketAddr, sync::Arc, time::Duration};
+use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 use rumormill_net::PacketLog;
-use rumormill_protocol::{Contact, IpVersion, NodeId, RuntimeFailure, Time};
+use rumormill_protocol::{Contact, Error, IpVersion, NodeId, Time};
 use rumormill_recorder::{Capabilities, CounterSnapshot, ProgressSample, TimedEvent};
 use rumormill_results::{FleetResult, Histogram, MachineUsage};
-use thiserror::Error;
 
 use crate::{Action, DeliveryBatch, Inspection, PacketCounts, RemoteCluster, StateQuery, StateReport};
 
@@ -38,13 +37,13 @@ pub trait Cluster {
     ///
     /// # Errors
     /// If the cluster cannot continue.
-    fn advance_to(&mut self, until: Time) -> Result<(), ClusterError>;
+    fn advance_to(&mut self, until: Time) -> Result<(), Error>;
 
     /// Applies an action to a node immediately. Actions on the same node take effect in call order.
     ///
     /// # Errors
     /// If the cluster cannot continue.
-    fn act(&mut self, node: NodeId, action: Action) -> Result<(), ClusterError>;
+    fn act(&mut self, node: NodeId, action: Action) -> Result<(), Error>;
 
     /// The remote interface, if the nodes run in other processes and actions take time to reach them.
     fn remote(&mut self) -> Option<&mut dyn RemoteCluster> {
@@ -56,7 +55,7 @@ pub trait Cluster {
     ///
     /// # Errors
     /// If the cluster cannot continue.
-    fn schedule_action(&mut self, at: Time, node: NodeId, action: Action) -> Result<(), ClusterError> {
+    fn schedule_action(&mut self, at: Time, node: NodeId, action: Action) -> Result<(), Error> {
         assert!(at <= self.now(), "only a remote cluster can wait");
         self.act(node, action)
     }
@@ -65,7 +64,7 @@ pub trait Cluster {
     ///
     /// # Errors
     /// If the cluster cannot continue.
-    fn boot_times(&mut self) -> Result<Vec<Option<Time>>, ClusterError> {
+    fn boot_times(&mut self) -> Result<Vec<Option<Time>>, Error> {
         Ok(Vec::new())
     }
 
@@ -104,13 +103,13 @@ pub trait Cluster {
     ///
     /// # Errors
     /// If the cluster cannot continue.
-    fn snapshot(&mut self) -> Result<CounterSnapshot, ClusterError>;
+    fn snapshot(&mut self) -> Result<CounterSnapshot, Error>;
 
     /// Samples total traffic and per-node state, which is all that progress reports need.
     ///
     /// # Errors
     /// If the cluster cannot continue.
-    fn sample_progress(&mut self) -> Result<ProgressSample, ClusterError> {
+    fn sample_progress(&mut self) -> Result<ProgressSample, Error> {
         self.snapshot().map(ProgressSample::from)
     }
 
@@ -119,7 +118,7 @@ pub trait Cluster {
     ///
     /// # Errors
     /// If the cluster cannot continue.
-    fn lag(&mut self) -> Result<Histogram, ClusterError> {
+    fn lag(&mut self) -> Result<Histogram, Error> {
         Ok(Histogram::default())
     }
 
@@ -128,7 +127,7 @@ pub trait Cluster {
     ///
     /// # Errors
     /// If the cluster cannot continue.
-    fn sent_wire_bytes(&mut self, ip: IpVersion) -> Result<Vec<u64>, ClusterError> {
+    fn sent_wire_bytes(&mut self, ip: IpVersion) -> Result<Vec<u64>, Error> {
         Ok(self.snapshot()?.sent_wire_bytes(ip))
     }
 
@@ -136,7 +135,7 @@ pub trait Cluster {
     ///
     /// # Errors
     /// If the cluster cannot continue.
-    fn packet_counts(&mut self) -> Result<PacketCounts, ClusterError> {
+    fn packet_counts(&mut self) -> Result<PacketCounts, Error> {
         Ok(PacketCounts::default())
     }
 
@@ -144,13 +143,13 @@ pub trait Cluster {
     ///
     /// # Errors
     /// If the cluster cannot continue.
-    fn inspect(&mut self, members: &[NodeId], writers: &[NodeId]) -> Result<Vec<Inspection>, ClusterError>;
+    fn inspect(&mut self, members: &[NodeId], writers: &[NodeId]) -> Result<Vec<Inspection>, Error>;
 
     /// Collects hashes of every live node's keys and values. The default reports none.
     ///
     /// # Errors
     /// If the cluster cannot continue.
-    fn query_state(&mut self, _query: &StateQuery) -> Result<StateReport, ClusterError> {
+    fn query_state(&mut self, _query: &StateQuery) -> Result<StateReport, Error> {
         Ok(StateReport::default())
     }
 
@@ -199,47 +198,3 @@ pub fn contacts(addresses: impl IntoIterator<Item = SocketAddr>) -> Vec<Contact>
 
 /// A callback that returns whether the user has interrupted the run.
 pub type Interrupted = Arc<dyn Fn() -> bool + Send + Sync>;
-
-/// Why a cluster cannot start or continue.
-#[derive(Debug, Error)]
-pub enum ClusterError {
-    /// A system call failed.
-    #[error("{what}: {source}")]
-    System {
-        /// The attempted operation.
-        what: String,
-        /// The error from the operating system.
-        source: io::Error,
-    },
-    /// A thread could not be spawned.
-    #[error(
-        "failed to spawn a thread: {0}\n\
-         hint: raise the process limit with `ulimit -u`, or the container's PID limit"
-    )]
-    NoThread(io::Error),
-    /// A thread or process that runs nodes exited unexpectedly.
-    #[error("{0} exited unexpectedly")]
-    WorkerExited(String),
-    /// The agents could not start or stop the cluster. Holds the complete message.
-    #[error("{0}")]
-    Fleet(String),
-    /// A host has insufficient resources for its nodes. Holds the complete message.
-    #[error("{0}")]
-    Rejected(String),
-    /// External programs failed to start, or one exited during boot. Holds the complete message.
-    #[error("{0}")]
-    Programs(String),
-    /// An out-of-process library failed.
-    #[error("{}", .0.message)]
-    Library(RuntimeFailure),
-    /// The user interrupted the run before it began.
-    #[error("interrupted before the cluster was ready")]
-    Interrupted,
-}
-
-impl ClusterError {
-    /// Wraps an OS or crypto error with a description of the operation that failed.
-    pub fn system(what: impl Into<String>, error: impl Into<Box<dyn error::Error + Send + Sync>>) -> Self {
-        Self::System { what: what.into(), source: io::Error::other(error) }
-    }
-}

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use rumormill_protocol::{RECIPE_SUFFIX, text::list, units};
+use rumormill_protocol::{Error, RECIPE_SUFFIX, text::list, units};
 use rumormill_results::{Problem, format::distinct};
 use rumormill_scenario::{Clock, RUMORMILL};
 
-use crate::{Error, Progress, Variant, busy_fraction};
+use crate::{Progress, Variant, busy_fraction};
 
 /// Warn if other processes use more than this fraction of the CPU before the run.
 const BUSY_BEFORE_START_FRACTION: f64 = 0.25;
@@ -25,10 +25,10 @@ pub fn check(variants: &[Variant]) -> Result<(), Error> {
         if scenario.traced_workload().is_some_and(|trace| trace.outline.has_deletes)
             && !scenario.node.capabilities.has_deletes
         {
-            return Err(Error::unsupported_trace(name, "deletes"));
+            return Err(unsupported_trace(name, "deletes"));
         }
         if let Some(factory) = factory {
-            factory.check(scenario, backend.name()).map_err(|error| error.at(point))?;
+            factory.check(scenario, backend.name()).map_err(|error| point.locate(error))?;
         }
     }
 
@@ -122,4 +122,10 @@ pub fn header(variants: &[Variant]) -> String {
         header += &format!("# Measured with {}.\n", distinct(options).join(" "));
     }
     header
+}
+
+/// The error for a trace with `events` that the nodes of the variant `name` can't perform.
+pub fn unsupported_trace(name: &str, events: &str) -> Error {
+    Error::input(format!("the trace has {events}, which {name} doesn't support"))
+        .hint("remove them from the trace")
 }

@@ -3,14 +3,14 @@
 use std::sync::Arc;
 
 use rumormill_protocol::{
-    AnySpec, ClusterShape, Configs, Footprint, MakeNode, NodeSetup, PoolConfig, Transport, Unsupported,
+    AnySpec, ClusterShape, Configs, Error, Footprint, MakeNode, NodeSetup, PoolConfig, Transport,
 };
 use rumormill_scenario::{
     BackendKind, Boot, FaultKind, Fidelity, PlannedFault, ProtocolSettings, Protocols, RUMORMILL, Scenario,
     unused_keys,
 };
 
-use crate::{Error, workload::dictionary};
+use crate::workload::dictionary;
 
 /// Creates a protocol's nodes for a scenario. This is a backend's only interface to the protocol.
 #[derive(Clone)]
@@ -80,7 +80,7 @@ impl NodeFactory {
     /// # Errors
     /// Fails if the protocol rejects the scenario.
     pub fn limits(&self, scenario: &Scenario, backend: BackendKind) -> Result<PoolConfig, Error> {
-        self.spec.limits(&setup(scenario, backend)).map_err(|Unsupported(reason)| Error::input(reason))
+        self.spec.limits(&setup(scenario, backend))
     }
 
     /// Estimates a node's resource use.

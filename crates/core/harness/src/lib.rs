@@ -14,7 +14,6 @@ mod dispatch;
 mod exits;
 
 mod factory;
-mod failure;
 mod faults;
 mod live_run;
 mod log;
@@ -37,10 +36,9 @@ mod workload;
 
 pub use backend::{Backend, ResourceNeeds};
 pub use boot::warm_boot;
-pub use cluster::{Cluster, ClusterError, Interrupted, contacts};
+pub use cluster::{Cluster, Interrupted, contacts};
 
 pub use factory::{NodeFactory, describe_size};
-pub use failure::Error;
 pub use live_run::LiveRun;
 pub use log::{host_name, is_host_name, is_log, log_name, stem};
 pub use machine::{

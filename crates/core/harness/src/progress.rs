@@ -7,7 +7,7 @@ use std::{
 };
 
 use rumormill_net::TrafficCounters;
-use rumormill_protocol::{IpVersion, NodeId, NodeSet, Time};
+use rumormill_protocol::{Error, IpVersion, NodeId, NodeSet, Time};
 use rumormill_recorder::{
     BUSY_WARNING_FRACTION, DROPS_SATURATED_FRACTION, LAG_SATURATED_US, LAG_WARNING_US,
     MEMORY_STALL_SATURATED_FRACTION, MEMORY_STALL_WARNING_FRACTION, RecentWriteStats, Recorder,
@@ -17,8 +17,7 @@ use rumormill_results::{Histogram, MachineUsage, Phase, SeriesInterval, TimeSeri
 use rumormill_scenario::{Phases, Scenario};
 
 use crate::{
-    Cluster, ClusterError, Interrupted, LiveRun, NodeProgress, ProgressSample, machine::UsageSampler,
-    stop::Abort,
+    Cluster, Interrupted, LiveRun, NodeProgress, ProgressSample, machine::UsageSampler, stop::Abort,
 };
 
 /// The interval between progress reports.
@@ -369,10 +368,7 @@ impl<'a> Ticker<'a> {
     }
 
     /// Samples the cluster and remembers how long that took.
-    pub(crate) fn take_timed_sample(
-        &mut self,
-        cluster: &mut dyn Cluster,
-    ) -> Result<ProgressSample, ClusterError> {
+    pub(crate) fn take_timed_sample(&mut self, cluster: &mut dyn Cluster) -> Result<ProgressSample, Error> {
         let began = cluster.now();
         let sample = cluster.sample_progress()?;
         self.sample_took = cluster.now() - began;

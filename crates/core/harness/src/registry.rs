@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use rumormill_protocol::{AnySpec, ExternalDeclaration, NodeId, ProtocolSpec, spec};
+use rumormill_protocol::{AnySpec, Error, ExternalDeclaration, NodeId, ProtocolSpec, spec};
 use rumormill_scenario::{Protocols, Scenario, ScenarioBuilder};
 
-use crate::{Error, NodeFactory};
+use crate::NodeFactory;
 
 /// Maps names to protocols. By convention, each protocol crate exports an `all` function to populate it.
 #[derive(Clone, Default)]

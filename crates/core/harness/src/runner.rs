@@ -6,7 +6,7 @@ mod send_ahead;
 
 use std::{collections::VecDeque, time::Duration};
 
-use rumormill_protocol::{Dot, NodeId, NodeKind, NodeSet, Time};
+use rumormill_protocol::{Dot, Error, NodeId, NodeKind, NodeSet, Time};
 use rumormill_recorder::{
     InitialState, LAG_WARNING_US, Recorder, RunOutcome, SNAPSHOT_INTERVALS, TimedSnapshot,
 };
@@ -14,8 +14,7 @@ use rumormill_results::{MachineUsage, Phase, Run};
 use rumormill_scenario::Scenario;
 
 use crate::{
-    Action, Cluster, ClusterError, DeliveryBatch, MeasurementSchedule, Progress, StateReport, TimedEvent,
-    UsageMeter,
+    Action, Cluster, DeliveryBatch, MeasurementSchedule, Progress, StateReport, TimedEvent, UsageMeter,
     dispatch::{Dispatch, Dispatcher, RecorderNote, Request, Transition},
     preload,
     progress::Ticker,
@@ -70,7 +69,7 @@ impl<'a> BootedCluster<'a> {
         scenario: &'a Scenario,
         cluster: &'a mut dyn Cluster,
         progress: &'a mut dyn Progress,
-    ) -> Result<Self, ClusterError> {
+    ) -> Result<Self, Error> {
         let mut ticker =
             Ticker::new(progress, cluster.now(), scenario, cluster.capabilities().is_real_time());
         ticker.is_remote = cluster.remote().is_some();
@@ -107,7 +106,7 @@ impl<'a> BootedCluster<'a> {
     ///
     /// # Errors
     /// If the cluster cannot continue.
-    pub fn measure(&mut self, scenario: &Scenario) -> Result<Run, ClusterError> {
+    pub fn measure(&mut self, scenario: &Scenario) -> Result<Run, Error> {
         // Querying a remote cluster takes time, so do it before fixing the schedule.
         let surviving_writes = self.surviving_initial_writes(scenario)?;
         self.cluster.await_connections();
@@ -180,7 +179,7 @@ impl<'a> BootedCluster<'a> {
     /// else by all nodes.
     ///
     /// These writes must survive the restart. We have to query the nodes because boot events aren't recorded.
-    fn surviving_initial_writes(&mut self, scenario: &Scenario) -> Result<Vec<Dot>, ClusterError> {
+    fn surviving_initial_writes(&mut self, scenario: &Scenario) -> Result<Vec<Dot>, Error> {
         let stopped: NodeSet = scenario.plan.stopped_nodes().collect();
         let restarts = scenario.plan.faults.iter().filter(|fault| fault.restarts());
         let mut writers: Vec<_> = restarts.flat_map(|fault| fault.nodes.iter().copied()).collect();
@@ -214,7 +213,7 @@ fn measurement_schedule(scenario: &Scenario, start: Time) -> MeasurementSchedule
 }
 
 /// Separates interruptions from real errors.
-fn was_interrupted(ended: Result<(), Abort>) -> Result<bool, ClusterError> {
+fn was_interrupted(ended: Result<(), Abort>) -> Result<bool, Error> {
     match ended {
         Ok(()) => Ok(false),
         Err(Abort::Interrupted) => Ok(true),
@@ -428,7 +427,7 @@ impl Runner<'_, '_> {
 
     /// Whether all live nodes have the right member count and know the latest generation of restarted nodes.
     /// After joins and restarts, events alone can't establish this.
-    fn check_agreement(&mut self) -> Result<bool, ClusterError> {
+    fn check_agreement(&mut self) -> Result<bool, Error> {
         if self.cluster.capabilities().has_partial_views(self.scenario) {
             return Ok(true);
         }
@@ -449,13 +448,13 @@ impl Runner<'_, '_> {
     }
 
     /// Collects events, and reports progress if it is due.
-    fn collect(&mut self) -> Result<(), ClusterError> {
+    fn collect(&mut self) -> Result<(), Error> {
         self.record_events();
         let now = self.cluster.sample_time();
         if self.ticker.is_due(now) { self.tick(now) } else { Ok(()) }
     }
 
-    fn tick(&mut self, now: Time) -> Result<(), ClusterError> {
+    fn tick(&mut self, now: Time) -> Result<(), Error> {
         let sample = self.ticker.take_timed_sample(self.cluster)?;
         self.ticker.suspected_nodes = self.recorder.count_suspected_nodes();
         self.ticker.tick(now, &sample, Some(self.recorder.take_recent_write_stats()));
@@ -514,12 +513,12 @@ impl Runner<'_, '_> {
         }
     }
 
-    fn take_snapshot(&mut self) -> Result<TimedSnapshot, ClusterError> {
+    fn take_snapshot(&mut self) -> Result<TimedSnapshot, Error> {
         Ok(TimedSnapshot { at: self.cluster.now(), snapshot: self.cluster.snapshot()? })
     }
 
     /// Takes the final readings.
-    fn end(&mut self, is_interrupted: bool) -> Result<RunOutcome, ClusterError> {
+    fn end(&mut self, is_interrupted: bool) -> Result<RunOutcome, Error> {
         self.record_events();
         self.end_usage();
         Ok(RunOutcome {
@@ -586,7 +585,7 @@ impl Runner<'_, '_> {
         Ok(())
     }
 
-    fn read_state(&mut self) -> Result<StateReport, ClusterError> {
+    fn read_state(&mut self) -> Result<StateReport, Error> {
         let query = self.recorder.state_query(self.cluster.now());
         self.cluster.query_state(&query)
     }

@@ -1,17 +1,17 @@
 //! Early termination of a run.
 
-use crate::ClusterError;
+use rumormill_protocol::Error;
 
 /// Why a run ends early.
 pub(crate) enum Abort {
     /// The user interrupted the run, or a host was lost. The measurements so far are kept.
     Interrupted,
     /// The cluster cannot continue.
-    Failed(ClusterError),
+    Failed(Error),
 }
 
-impl From<ClusterError> for Abort {
-    fn from(error: ClusterError) -> Self {
+impl From<Error> for Abort {
+    fn from(error: Error) -> Self {
         Self::Failed(error)
     }
 }

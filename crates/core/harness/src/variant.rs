@@ -2,13 +2,16 @@
 
 use std::{slice, sync::Arc, time::Duration};
 
-use rumormill_protocol::{NodeKind, UnreportedData};
+use rumormill_protocol::{Error, NodeKind, UnreportedData};
 use rumormill_results::{Environment, Labels, Point, Problem, Run};
 use rumormill_scenario::{Scenario, changed_settings, unused_keys};
 
 use crate::{
-    Backend, BootedCluster, Cluster, Error, NodeFactory, Progress, Registry, ResourceNeeds, comparison,
-    machine::environment, preload, workload::dictionary,
+    Backend, BootedCluster, Cluster, NodeFactory, Progress, Registry, ResourceNeeds,
+    comparison::{self, unsupported_trace},
+    machine::environment,
+    preload,
+    workload::dictionary,
 };
 
 /// One configuration to measure: a protocol, its settings and the backend that runs it.
@@ -65,7 +68,7 @@ impl Variant {
     /// If a program is missing or a resource is short.
     pub fn preflight(&self) -> Result<(), Error> {
         self.backend.check_installation()?;
-        self.backend.check_capacity(self).map_err(|error| error.at(&self.point))
+        self.backend.check_capacity(self).map_err(|error| self.point.locate(error))
     }
 
     /// Returns a copy with the seed of repetition `number`, counting from 0.
@@ -189,7 +192,7 @@ impl Variant {
         if capabilities.unreported.contains(&UnreportedData::Writes)
             && self.scenario.traced_workload().is_some()
         {
-            return Err(Error::unsupported_trace(self.name, "writes"));
+            return Err(unsupported_trace(self.name, "writes"));
         }
 
         let mut booted = BootedCluster::boot(&self.scenario, cluster, progress)?;

@@ -4,6 +4,7 @@ use std::io::{self, Cursor, Read};
 
 use flate2::read::MultiGzDecoder;
 use ring::digest::Context;
+use rumormill_protocol::{Error, ErrorKind};
 
 /// Adds everything that is read to a hash.
 pub(crate) struct Hashing<'a, R> {
@@ -36,4 +37,9 @@ pub(crate) fn decompress<'a>(mut file: impl Read + 'a) -> io::Result<Box<dyn Rea
         [0x28, 0xb5, 0x2f, 0xfd] | [0x50..=0x5f, 0x2a, 0x4d, 0x18] => Box::new(zstd::Decoder::new(whole)?),
         _ => Box::new(whole),
     })
+}
+
+/// Turns an I/O error into invalid input, and leaves other errors as they are.
+pub(crate) fn blame_file(error: Error, what: &str, hint: &str) -> Error {
+    if error.kind == ErrorKind::Input { error } else { Error::input(error.message).context(what).hint(hint) }
 }

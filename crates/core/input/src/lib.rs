@@ -8,5 +8,5 @@ mod json;
 mod trace;
 mod values;
 
-pub use trace::{TraceError, read_trace};
-pub use values::{ValuesError, read_values};
+pub use trace::read_trace;
+pub use values::read_values;

@@ -9,88 +9,43 @@ use std::{
 };
 
 use ring::digest::{Context, SHA256};
-use rumormill_protocol::{Value, units};
+use rumormill_protocol::{Error, Value, units};
 use rumormill_scenario::ValueFile;
 
-use crate::file::{decompress, hex};
-
-/// Why values can't be read.
-#[derive(Debug, thiserror::Error)]
-#[allow(missing_docs, reason = "the messages describe the variants")]
-pub enum ValuesError {
-    #[error(
-        "failed to read the values: {0}\n\
-         hint: expected `json`, `random`, a JSON or text file, or a directory with one value per file"
-    )]
-    Unreadable(#[from] io::Error),
-    #[error("no values found\nhint: expected one value per line, or one per file in a directory")]
-    Empty,
-    #[error("the values exceed {} MiB\nhint: use a smaller sample", ValueFile::BYTES_MAX >> 20)]
-    TooLarge,
-    #[error(
-        "there are more than {} values\nhint: use a smaller sample",
-        units::count(ValueFile::COUNT_MAX as u64)
-    )]
-    TooMany,
-    #[error(
-        "a value exceeds {} MiB\nhint: put each value on its own line or in its own file",
-        ValueFile::VALUE_BYTES_MAX >> 20
-    )]
-    LongValue,
-    #[error("failed to decompress the file: {0}\nhint: check that it is complete, or decompress it yourself")]
-    Corrupt(io::Error),
-    #[error(
-        "the file is not UTF-8 or UTF-16 text\n\
-         hint: for binary values or an archive, pass a directory with one value per file, and for other \
-         text encodings, use `iconv -f ENCODING -t utf-8`"
-    )]
-    Binary,
-    #[error(
-        "invalid or truncated JSON: {0}\n\
-         hint: export it again, or keep the valid lines of a JSON Lines file with `jq -cR 'fromjson?' FILE`"
-    )]
-    InvalidJson(serde_json::Error),
-    #[error(
-        "the JSON document has no single obvious array of records\n\
-         hint: select an array with `jq -c '.NAME[]' FILE` or a map's records with `jq -c '.[]' FILE`, or \
-         pass a directory with one value per file"
-    )]
-    AmbiguousJson,
-    #[error(
-        "the file has several JSON documents that each hold an array\n\
-         hint: use `jq -c '.[]' FILE` or `jq -c '.NAME[]' FILE` if the elements are the records, or \
-         `jq -c . FILE` if the documents are"
-    )]
-    SeveralArrays,
-    #[error(
-        "most lines are indented, so the records seem to span several lines\n\
-         hint: convert them to JSON Lines, or pass a directory with one value per file"
-    )]
-    NestedText,
-}
+use crate::file::{blame_file, decompress, hex};
 
 /// Reads one value from each record or line of a file, or from each file of a directory.
 /// Skips empty lines, empty files, hidden files and subdirectories.
 ///
 /// # Errors
 /// If the path is unreadable or ambiguous, has no values, or exceeds the limits of [`ValueFile`].
-pub fn read_values(path: &Path) -> Result<ValueFile, ValuesError> {
-    if path.is_dir() { read_directory(path) } else { read_file(path) }
+pub fn read_values(path: &Path) -> Result<ValueFile, Error> {
+    let hint = "expected `json`, `random`, a JSON or text file, or a directory with one value per file";
+    let values = if path.is_dir() { read_directory(path) } else { read_file(path) };
+    values.map_err(|error| blame_file(error, "failed to read the values", hint))
 }
 
 /// The hash matches `sha256sum`.
-fn read_file(path: &Path) -> Result<ValueFile, ValuesError> {
+fn read_file(path: &Path) -> Result<ValueFile, Error> {
     let bytes = read_up_to(File::open(path)?, ValueFile::BYTES_MAX)?;
     let mut hash = Context::new(&SHA256);
     hash.update(&bytes);
 
-    let plain = read_up_to(decompress(&bytes[..])?, ValueFile::BYTES_MAX).map_err(|error| match error {
-        ValuesError::Unreadable(cause) => ValuesError::Corrupt(cause),
-        other => other,
+    let plain = read_up_to(decompress(&bytes[..])?, ValueFile::BYTES_MAX).map_err(|error| {
+        blame_file(
+            error,
+            "failed to decompress the file",
+            "check that it is complete, or decompress it yourself",
+        )
     })?;
     drop(bytes);
 
-    let text = decode(plain).ok_or(ValuesError::Binary)?;
+    let text = decode(plain).ok_or_else(|| {
+        Error::input("the file is not UTF-8 or UTF-16 text").hint(
+            "for binary values or an archive, pass a directory with one value per file, and for other text \
+             encodings, use `iconv -f ENCODING -t utf-8`",
+        )
+    })?;
     finish(hash, records::split(text.trim_start_matches('\u{feff}'))?)
 }
 
@@ -113,11 +68,11 @@ fn decode_utf16(bytes: &[u8], code_unit: fn([u8; 2]) -> u16) -> Option<String> {
 }
 
 /// Reads one value per file, sorted by name. The hash covers lengths and contents, but not names.
-fn read_directory(directory: &Path) -> Result<ValueFile, ValuesError> {
+fn read_directory(directory: &Path) -> Result<ValueFile, Error> {
     let entries = fs::read_dir(directory)?.take(ValueFile::COUNT_MAX + 1);
     let mut paths = entries.map(|entry| Ok(entry?.path())).collect::<io::Result<Vec<_>>>()?;
     if paths.len() > ValueFile::COUNT_MAX {
-        return Err(ValuesError::TooMany);
+        return Err(too_many_error());
     }
     paths.retain(|path| path.is_file() && !is_hidden(path));
     paths.sort();
@@ -137,18 +92,22 @@ fn read_directory(directory: &Path) -> Result<ValueFile, ValuesError> {
     finish(hash, values)
 }
 
-fn read_up_to(reader: impl Read, bytes_max: usize) -> Result<Vec<u8>, ValuesError> {
+fn read_up_to(reader: impl Read, bytes_max: usize) -> Result<Vec<u8>, Error> {
     let mut bytes = Vec::new();
     reader.take(bytes_max as u64 + 1).read_to_end(&mut bytes)?;
-    if bytes.len() > bytes_max { Err(ValuesError::TooLarge) } else { Ok(bytes) }
+    if bytes.len() > bytes_max { Err(too_large_error()) } else { Ok(bytes) }
 }
 
-fn finish(hash: Context, values: Vec<Value>) -> Result<ValueFile, ValuesError> {
+fn finish(hash: Context, values: Vec<Value>) -> Result<ValueFile, Error> {
     let rejection = match values.len() {
-        0 => ValuesError::Empty,
-        count if count > ValueFile::COUNT_MAX => ValuesError::TooMany,
-        _ if values.iter().any(|value| value.len() > ValueFile::VALUE_BYTES_MAX) => ValuesError::LongValue,
-        _ => ValuesError::TooLarge,
+        0 => Error::input("no values found")
+            .hint("expected one value per line, or one per file in a directory"),
+        count if count > ValueFile::COUNT_MAX => too_many_error(),
+        _ if values.iter().any(|value| value.len() > ValueFile::VALUE_BYTES_MAX) => {
+            Error::input(format!("a value exceeds {} MiB", ValueFile::VALUE_BYTES_MAX >> 20))
+                .hint("put each value on its own line or in its own file")
+        }
+        _ => too_large_error(),
     };
     ValueFile::new(hex(hash), values).ok_or(rejection)
 }
@@ -157,6 +116,14 @@ fn is_hidden(path: &Path) -> bool {
     path.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b"."))
 }
 
+fn too_many_error() -> Error {
+    Error::input(format!("there are more than {} values", units::count(ValueFile::COUNT_MAX as u64)))
+        .hint("use a smaller sample")
+}
+
+fn too_large_error() -> Error {
+    Error::input(format!("the values exceed {} MiB", ValueFile::BYTES_MAX >> 20)).hint("use a smaller sample")
+}
 #[cfg(test)]
 mod tests {
     use flate2::{Compression, read::GzEncoder};
@@ -167,7 +134,7 @@ mod tests {
         read_up_to(GzEncoder::new(text.as_bytes(), Compression::fast()), 1_000).expect("compressible")
     }
 
-    fn load(bytes: &[u8]) -> Result<ValueFile, ValuesError> {
+    fn load(bytes: &[u8]) -> Result<ValueFile, Error> {
         let file = tempfile::NamedTempFile::new()?;
         fs::write(&file, bytes)?;
         read_file(file.path())
@@ -191,11 +158,17 @@ mod tests {
     #[test]
     fn binary_files_and_decompression_bombs_are_rejected() {
         for bytes in [&b"\x89PNG\r\n"[..], b"\n\x03one\x12\x03two", &gzip("values.jsonl\0\0ustar\0")] {
-            assert!(matches!(load(bytes), Err(ValuesError::Binary)));
+            assert!(load(bytes).is_err_and(|error| error.to_string().contains("not UTF-8")));
         }
-        assert!(matches!(load(&gzip("one\ntwo\n")[..15]), Err(ValuesError::Corrupt(_))));
+        assert!(
+            load(&gzip("one\ntwo\n")[..15])
+                .is_err_and(|error| error.to_string().contains("failed to decompress"))
+        );
 
         let mebibyte = zstd::bulk::compress(&vec![b'x'; 1 << 20], 1).expect("compressible");
-        assert!(matches!(load(&mebibyte.repeat(10_000)), Err(ValuesError::TooLarge)));
+        assert!(
+            load(&mebibyte.repeat(10_000))
+                .is_err_and(|error| error.to_string().contains("the values exceed"))
+        );
     }
 }

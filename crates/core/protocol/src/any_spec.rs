@@ -3,8 +3,8 @@
 use std::{any::Any, marker::PhantomData, sync::Arc};
 
 use crate::{
-    ClusterShape, Configs, Declaration, ExternalDeclaration, Footprint, MakeNode, PoolConfig, ProtocolSpec,
-    Transport, Unsupported, make_nodes,
+    ClusterShape, Configs, Declaration, Error, ExternalDeclaration, Footprint, MakeNode, PoolConfig,
+    ProtocolSpec, Transport, make_nodes,
 };
 
 /// Everything a protocol needs to configure a node.
@@ -50,7 +50,7 @@ pub trait AnySpec: Send + Sync {
     ///
     /// # Errors
     /// If the protocol cannot run in this cluster.
-    fn limits(&self, setup: &NodeSetup) -> Result<PoolConfig, Unsupported>;
+    fn limits(&self, setup: &NodeSetup) -> Result<PoolConfig, Error>;
 
     /// See [`ProtocolSpec::footprint`].
     fn footprint(&self, setup: &NodeSetup) -> Footprint;
@@ -94,7 +94,7 @@ impl<P: ProtocolSpec> AnySpec for Typed<P> {
         P::FIRST_NODE_ROLE
     }
 
-    fn limits(&self, setup: &NodeSetup) -> Result<PoolConfig, Unsupported> {
+    fn limits(&self, setup: &NodeSetup) -> Result<PoolConfig, Error> {
         P::limits(settings::<P>(setup), &setup.cluster)
     }
 

@@ -171,6 +171,12 @@ pub fn parse_duration(text: &str) -> Result<Duration, DurationError> {
     }
     humantime::parse_duration(text)
 }
+
+impl From<ParseNumberError> for crate::Error {
+    fn from(error: ParseNumberError) -> Self {
+        Self::input(error.to_string())
+    }
+}
 #[cfg(test)]
 mod tests {
     use super::*;

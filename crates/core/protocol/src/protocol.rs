@@ -6,7 +6,7 @@
 use std::{net::SocketAddr, sync::Arc};
 
 use crate::{
-    Command, ConnectionEvent, DecodeError, NodeId, Output, Time, Transport, UnreportedData, View, Wire,
+    Command, ConnectionEvent, DecodeError, Error, NodeId, Output, Time, Transport, UnreportedData, View, Wire,
 };
 
 /// A gossip protocol, written as a state machine with no I/O, clock or global randomness.
@@ -102,7 +102,7 @@ pub trait ExternalRuntime: Send + Sync {
     fn process_group(&self) -> Option<i32>;
 
     /// Returns the failure that stopped the nodes, if any.
-    fn failure(&self) -> Option<RuntimeFailure>;
+    fn failure(&self) -> Option<Error>;
 
     /// The kinds of data that the nodes do not report.
     fn unreported(&self) -> Vec<UnreportedData>;
@@ -122,8 +122,6 @@ pub struct RuntimeFailure {
     pub kind: RuntimeFailureKind,
     /// The virtual time that the nodes had reached.
     pub at: Time,
-    /// A user-facing description, without a trailing period.
-    pub message: String,
 }
 
 /// The kinds of [`RuntimeFailure`].

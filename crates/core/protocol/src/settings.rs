@@ -37,7 +37,7 @@ use serde::{Serialize, de::DeserializeOwned};
 pub use syntax::*;
 pub use toml::{Table, Value};
 
-use crate::ProtocolCapabilities;
+use crate::{Error, ProtocolCapabilities};
 
 /// The schema keyword that [`cluster_wide`] sets.
 pub const CLUSTER_WIDE: &str = "x-cluster-wide";
@@ -55,8 +55,8 @@ pub trait Settings: Serialize + DeserializeOwned + JsonSchema + Send + Sync + 's
     /// Validates constraints between settings.
     ///
     /// # Errors
-    /// Returns the conflict, naming the setting that the user should change first.
-    fn check(&self) -> Result<(), SettingConflict> {
+    /// Returns a [conflict](Error::conflict) for the `node.` key that the user should change first.
+    fn check(&self) -> Result<(), Error> {
         Ok(())
     }
 
@@ -75,17 +75,6 @@ pub struct Preset {
     pub values: &'static str,
 }
 
-/// Two settings that are valid individually but not together.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct SettingConflict {
-    /// The setting that the user should correct first.
-    pub setting: &'static str,
-    /// What is wrong, phrased to follow the setting's name: `is 2s, but must be less than ...`.
-    pub problem: String,
-    /// A hint on how to resolve the conflict.
-    pub fix: &'static str,
-}
-
 /// A type-erased [`Settings`] implementation.
 #[derive(Clone, Copy, Debug)]
 pub struct Declaration {
@@ -96,7 +85,7 @@ pub struct Declaration {
     /// See [`round_trip`].
     pub round_trip: fn(Table) -> Option<Table>,
     /// Combines the user's values with those of a preset. Each value must be valid on its own.
-    pub resolve: fn(explicit: &Table, preset: Table) -> Result<ResolvedSettings, SettingConflict>,
+    pub resolve: fn(explicit: &Table, preset: Table) -> Result<ResolvedSettings, Error>,
 }
 
 /// A complete, validated set of settings.
@@ -122,7 +111,7 @@ impl Declaration {
     }
 }
 
-fn resolve<S: Settings>(explicit: &Table, mut values: Table) -> Result<ResolvedSettings, SettingConflict> {
+fn resolve<S: Settings>(explicit: &Table, mut values: Table) -> Result<ResolvedSettings, Error> {
     values.extend(explicit.clone());
     let mut settings: S = values.try_into().expect("each setting is valid or has a default");
     settings.adjust_defaults(|name| explicit.contains_key(name));

@@ -1,6 +1,6 @@
 //! Protocol metadata: name, settings, connection limits and resource estimates.
 
-use crate::{Footprint, NodeId, PoolConfig, Protocol, Settings};
+use crate::{Error, Footprint, NodeId, PoolConfig, Protocol, Settings};
 
 /// The protocol name that `--library` registers for out-of-process nodes in virtual time. With several
 /// libraries, it is the common prefix of their names.
@@ -23,7 +23,7 @@ pub trait ProtocolSpec: Protocol<Config: PartialEq> + Send + 'static {
     ///
     /// # Errors
     /// If the protocol cannot run in this cluster.
-    fn limits(_settings: &Self::Settings, _cluster: &ClusterShape) -> Result<PoolConfig, Unsupported> {
+    fn limits(_settings: &Self::Settings, _cluster: &ClusterShape) -> Result<PoolConfig, Error> {
         Ok(PoolConfig::default())
     }
 
@@ -32,11 +32,6 @@ pub trait ProtocolSpec: Protocol<Config: PartialEq> + Send + 'static {
         Footprint::typical(cluster)
     }
 }
-
-/// A user-facing error explaining why a protocol cannot run in a given cluster.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{0}")]
-pub struct Unsupported(pub String);
 
 /// What a protocol needs to know about a scenario, apart from its own settings.
 #[derive(Clone, Debug)]
@@ -84,13 +79,11 @@ impl ClusterShape {
     ///
     /// # Errors
     /// If the nodes are real.
-    pub fn require_virtual_time(&self, protocol: &str) -> Result<(), Unsupported> {
+    pub fn require_virtual_time(&self, protocol: &str) -> Result<(), Error> {
         if self.has_virtual_time {
             return Ok(());
         }
-        Err(Unsupported(format!(
-            "{protocol} only runs in the simulator, not on `{}`\nhint: simulate it, as in `run --on sim`",
-            self.backend
-        )))
+        Err(Error::input(format!("{protocol} only runs in the simulator, not on `{}`", self.backend))
+            .hint("simulate it, as in `run --on sim`"))
     }
 }

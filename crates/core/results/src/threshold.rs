@@ -4,8 +4,7 @@ mod check;
 
 use std::fmt;
 
-use rumormill_protocol::{ParseNumberError, Unit};
-use thiserror::Error;
+use rumormill_protocol::{Error, Unit};
 
 use crate::{Better, Metric, MetricGroup, Run, metric};
 
@@ -34,33 +33,6 @@ enum Bound {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Selector(pub Vec<(String, String)>);
 
-/// A threshold that can't be parsed.
-#[derive(Clone, Debug, PartialEq, Eq, Error)]
-#[error("invalid threshold `{text}`: {kind}")]
-pub struct ThresholdError {
-    text: String,
-    kind: ErrorKind,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, Error)]
-enum ErrorKind {
-    #[error("missing or unsupported operator\nhint: use <, <=, > or >=, as in `detection-p99 <= 15s`")]
-    NoComparison,
-    #[error("malformed selector\nhint: use `key=value` pairs, as in `bandwidth{{variant=delta}} < 2kB/s`")]
-    Selector,
-    #[error(
-        "unknown metric `{0}`\nhint: try `convergence-p99 < 500ms` or `bandwidth < 20kB/s`; \
-         `rumormill keys metrics` lists the metrics"
-    )]
-    UnknownMetric(String),
-    #[error("unsupported percentile\nhint: use `{0}-p90`, `{0}-p95`, `{0}-p99`, `{0}-p999` or `{0}-max`")]
-    UnknownPercentile(String),
-    #[error("a relative threshold needs a baseline\nhint: use it with `rumormill diff`")]
-    NoSecondResult,
-    #[error(transparent)]
-    Value(#[from] ParseNumberError),
-}
-
 impl Selector {
     /// Splits `name{key=value,...}` into the name and its selector, or returns `None` if it is malformed.
     fn split(subject: &str) -> Option<(&str, Self)> {
@@ -83,29 +55,42 @@ impl Threshold {
     /// # Errors
     /// If a part is missing or malformed, or the value is a change such as `+10%` and `allows_change` is
     /// false.
-    pub fn parse(text: &str, allows_change: bool) -> Result<Self, ThresholdError> {
-        Self::parse_parts(text, allows_change).map_err(|kind| ThresholdError { text: text.to_owned(), kind })
+    pub fn parse(text: &str, allows_change: bool) -> Result<Self, Error> {
+        Self::parse_parts(text, allows_change)
+            .map_err(|error| error.context(format!("invalid threshold `{text}`")))
     }
 
-    fn parse_parts(text: &str, allows_change: bool) -> Result<Self, ErrorKind> {
-        let (subject, rest) = text.split_once(['<', '>']).ok_or(ErrorKind::NoComparison)?;
+    fn parse_parts(text: &str, allows_change: bool) -> Result<Self, Error> {
+        let (subject, rest) = text.split_once(['<', '>']).ok_or_else(|| {
+            Error::input("missing or unsupported operator")
+                .hint("use <, <=, > or >=, as in `detection-p99 <= 15s`")
+        })?;
         let is_upper = text[subject.len()..].starts_with('<');
         let is_strict = !rest.starts_with('=');
 
-        let (name, selector) = Selector::split(subject).ok_or(ErrorKind::Selector)?;
+        let (name, selector) = Selector::split(subject).ok_or_else(|| {
+            Error::input("malformed selector")
+                .hint("use `key=value` pairs, as in `bandwidth{variant=delta} < 2kB/s`")
+        })?;
         let metric = Metric::find(name).ok_or_else(|| match name.rsplit_once("-p") {
             Some((stem, digits))
                 if digits.parse::<f64>().is_ok() && Metric::find(&format!("{stem}-p999")).is_some() =>
             {
-                ErrorKind::UnknownPercentile(stem.to_owned())
+                Error::input("unsupported percentile").hint(format!(
+                    "use `{stem}-p90`, `{stem}-p95`, `{stem}-p99`, `{stem}-p999` or `{stem}-max`"
+                ))
             }
-            _ => ErrorKind::UnknownMetric(name.to_owned()),
+            _ => Error::input(format!("unknown metric `{name}`")).hint(
+                "try `convergence-p99 < 500ms` or `bandwidth < 20kB/s`; `rumormill keys metrics` lists the \
+                 metrics",
+            ),
         })?;
 
         let value = rest.strip_prefix('=').unwrap_or(rest).trim();
         let bound = if value.starts_with(['+', '-']) && value.ends_with('%') {
             if !allows_change {
-                return Err(ErrorKind::NoSecondResult);
+                return Err(Error::input("a relative threshold needs a baseline")
+                    .hint("use it with `rumormill diff`"));
             }
             Bound::Change(Unit::Fraction.parse(value)?)
         } else {
@@ -185,6 +170,7 @@ impl fmt::Display for Threshold {
 
 #[cfg(test)]
 mod tests {
+
     use super::*;
 
     fn parse(text: &str) -> Threshold {
@@ -234,15 +220,16 @@ mod tests {
 
     #[test]
     fn invalid_thresholds_have_distinct_errors() {
-        for (text, kind) in [
-            ("bandwidth = 1kB/s", ErrorKind::NoComparison),
-            ("bandwidth{delta} < 1kB/s", ErrorKind::Selector),
-            ("bandwidth{variant=delta < 1kB/s", ErrorKind::Selector),
-            ("speed < 1s", ErrorKind::UnknownMetric("speed".into())),
-            ("convergence-p75 < 1s", ErrorKind::UnknownPercentile("convergence".into())),
-            ("bandwidth <= +10%", ErrorKind::NoSecondResult),
+        for (text, expected) in [
+            ("bandwidth = 1kB/s", "unsupported operator"),
+            ("bandwidth{delta} < 1kB/s", "malformed selector"),
+            ("bandwidth{variant=delta < 1kB/s", "malformed selector"),
+            ("speed < 1s", "unknown metric `speed`"),
+            ("convergence-p75 < 1s", "use `convergence-p90`"),
+            ("bandwidth <= +10%", "needs a baseline"),
         ] {
-            assert_eq!(Threshold::parse(text, false).expect_err(text).kind, kind);
+            let error = Threshold::parse(text, false).expect_err(text).to_string();
+            assert!(error.contains(expected), "{error}");
         }
         assert!(Threshold::parse("bandwidth < 2s", false).is_err());
     }

@@ -12,14 +12,15 @@ use std::{
 };
 
 use humantime::format_duration;
-use rumormill_protocol::{LIBRARY, ProtocolCapabilities};
+use rumormill_protocol::{Error, LIBRARY, ProtocolCapabilities};
 use toml::{Table, Value};
 
 use crate::{
-    Fault, Protocols, RUMORMILL, ScenarioError, Shape, Trace, ValueFile,
+    Fault, Protocols, RUMORMILL, Shape, Trace, ValueFile,
     keys::{self, search::unknown_key_error},
     matrix::axis::{self, Axis},
-    paths, preset, regions, stages,
+    paths::{self, invalid_value},
+    preset, regions, stages,
     table::TextFile,
     topology, window,
     workload::{named, sizes},
@@ -52,18 +53,7 @@ pub struct ScenarioBuilder {
 }
 
 /// Reads a text file, given its base directory and name.
-pub type ReadText = fn(&Path, &str) -> Result<String, ReadTextError>;
-
-/// An error reading a text file. The caller adds the file name.
-#[derive(Debug, thiserror::Error)]
-pub enum ReadTextError {
-    /// The file is missing, unreadable or not UTF-8.
-    #[error("cannot read the file: {0}")]
-    Unreadable(std::io::Error),
-    /// The file exceeds this size limit, in bytes.
-    #[error("the file is larger than {0} bytes")]
-    TooLong(u64),
-}
+pub type ReadText = fn(&Path, &str) -> Result<String, Error>;
 
 impl ScenarioBuilder {
     /// Creates a builder that accepts the given protocols.
@@ -87,9 +77,9 @@ impl ScenarioBuilder {
 
     /// Returns the name and contents of the file that `value` refers to. A multi-line value is treated as
     /// inline contents.
-    fn file(&self, key: &str, value: &Value) -> Result<(String, String), ScenarioError> {
+    fn file(&self, key: &str, value: &Value) -> Result<(String, String), Error> {
         let Some(text) = value.as_str() else {
-            return Err(ScenarioError::invalid_value(key, value, TextFile::EXPECTED));
+            return Err(invalid_value(key, value, TextFile::EXPECTED));
         };
 
         if text.contains('\n') {
@@ -97,7 +87,7 @@ impl ScenarioBuilder {
         }
 
         let Some((directory, read)) = &self.files else {
-            return Err(ScenarioError::invalid_value(
+            return Err(invalid_value(
                 key,
                 value,
                 "an inline table as a multi-line string, because this scenario can't refer to files",
@@ -105,9 +95,9 @@ impl ScenarioBuilder {
         };
         match read(directory, text) {
             Ok(read) => Ok((text.to_owned(), read)),
-            Err(error) => Err(ScenarioError::conflict(
+            Err(error) => Err(Error::conflict(
                 key,
-                format!("is {text:?}: {error}"),
+                format!("is {text:?}: {}", error.message),
                 "check the file and its path, which is relative to the scenario file",
             )),
         }
@@ -117,7 +107,7 @@ impl ScenarioBuilder {
     ///
     /// # Errors
     /// If the preset does not exist.
-    pub fn apply_preset(&mut self, name: &str) -> Result<(), ScenarioError> {
+    pub fn apply_preset(&mut self, name: &str) -> Result<(), Error> {
         self.overlay(preset::text(name)?)?;
         self.has_default_size = self.get(sizes::WRITE_BYTES).is_some();
         Ok(())
@@ -144,7 +134,7 @@ impl ScenarioBuilder {
     ///
     /// # Errors
     /// If `text` is not valid TOML, or contains an unknown key or invalid value.
-    pub fn overlay(&mut self, text: &str) -> Result<(), ScenarioError> {
+    pub fn overlay(&mut self, text: &str) -> Result<(), Error> {
         let layer: Table = toml::from_str(text).map_err(|error| location::syntax_error(text, &error))?;
         let mut entry = None;
         self.merge(layer, &mut entry).map_err(|error| location::with_location(text, error, entry))
@@ -154,7 +144,7 @@ impl ScenarioBuilder {
     ///
     /// # Errors
     /// As for [`set`](Self::set).
-    pub fn set_defaults(&mut self, settings: &[&str]) -> Result<(), ScenarioError> {
+    pub fn set_defaults(&mut self, settings: &[&str]) -> Result<(), Error> {
         for setting in settings {
             if self.values_of(setting.split('=').next().unwrap_or_default()).is_empty() {
                 self.set(setting)?;
@@ -164,12 +154,12 @@ impl ScenarioBuilder {
     }
 
     /// Applies a layer. After an error in a list, `entry` is the index of the offending table.
-    fn merge(&mut self, mut layer: Table, entry: &mut Option<usize>) -> Result<(), ScenarioError> {
+    fn merge(&mut self, mut layer: Table, entry: &mut Option<usize>) -> Result<(), Error> {
         // Scenarios are untrusted input, so they must never specify a command.
         if layer.contains_key(LIBRARY) {
             let problem = "is not allowed, because a scenario must not run commands".to_owned();
             let hint = "remove it, and pass `--library COMMAND` if you trust the command";
-            return Err(ScenarioError::conflict("library.command", problem, hint));
+            return Err(Error::conflict("library.command", problem, hint));
         }
 
         // An unknown protocol explains why its keys are unknown.
@@ -201,7 +191,7 @@ impl ScenarioBuilder {
     }
 
     /// Replaces all zones and the links between them, if `layer` has a topology or a latency matrix.
-    fn apply_topology(&mut self, layer: &mut Table) -> Result<(), ScenarioError> {
+    fn apply_topology(&mut self, layer: &mut Table) -> Result<(), Error> {
         let mut topology = match (paths::take(layer, regions::KEY), layer.remove("topology")) {
             (Some(matrix), _) => {
                 let (name, text) = self.file(regions::KEY, &matrix)?;
@@ -227,13 +217,14 @@ impl ScenarioBuilder {
     ///
     /// # Errors
     /// If the `=` is missing, the key is unknown or the value is invalid.
-    pub fn set(&mut self, setting: &str) -> Result<(), ScenarioError> {
+    pub fn set(&mut self, setting: &str) -> Result<(), Error> {
         let (path, text) = setting.split_once('=').unwrap_or_default();
         let path = path.trim();
         let text = text.trim();
 
         if path.split('.').any(str::is_empty) {
-            return Err(ScenarioError::NotASetting(setting.escape_debug().to_string()));
+            return Err(Error::input(format!("invalid setting `{}`", setting.escape_debug()))
+                .hint("expected `key=value`, such as `node.fanout=4`"));
         }
         if path.split('.').count() > DEPTH_MAX {
             return Err(unknown_key_error(path, path, &self.protocols));
@@ -246,7 +237,7 @@ impl ScenarioBuilder {
     ///
     /// # Errors
     /// If the key is unknown or can't be swept, or a value is invalid.
-    pub fn set_axis(&mut self, path: &str, texts: &[&str]) -> Result<(), ScenarioError> {
+    pub fn set_axis(&mut self, path: &str, texts: &[&str]) -> Result<(), Error> {
         let path = path.strip_prefix("matrix.").unwrap_or(path).to_owned();
         let values = Value::Array(texts.iter().map(|text| parse_value(text)).collect());
         // Checked here first, so that errors name the key as the user typed it.
@@ -258,7 +249,7 @@ impl ScenarioBuilder {
     ///
     /// # Errors
     /// If the key is unknown or the value is invalid.
-    pub fn set_value(&mut self, path: &str, value: Value) -> Result<(), ScenarioError> {
+    pub fn set_value(&mut self, path: &str, value: Value) -> Result<(), Error> {
         if let Some((list, number, name)) = paths::in_list(path) {
             return self.change_table(path, (list, number, name), value);
         }
@@ -269,7 +260,7 @@ impl ScenarioBuilder {
     ///
     /// # Errors
     /// If a fault is missing a required key, or has one that doesn't apply to its kind.
-    pub fn set_faults(&mut self, faults: &[Fault]) -> Result<(), ScenarioError> {
+    pub fn set_faults(&mut self, faults: &[Fault]) -> Result<(), Error> {
         let tables = faults.iter().map(|fault| Value::Table(fault.to_table())).collect();
         self.set_value("fault", Value::Array(tables))
     }
@@ -295,7 +286,7 @@ impl ScenarioBuilder {
         path: &str,
         (list, number, name): (&str, Option<usize>, &str),
         value: Value,
-    ) -> Result<(), ScenarioError> {
+    ) -> Result<(), Error> {
         let mut tables = self.explicit.get(list).and_then(Value::as_array).cloned().unwrap_or_default();
         let count = tables.len();
         let chosen = match number {
@@ -314,10 +305,10 @@ impl ScenarioBuilder {
                 0 => format!("define the list first, as in `{list}={example}`"),
                 _ => format!("select a {list} by its index from 1 to {count}, as in `{list}.1.{name}`"),
             };
-            return Err(ScenarioError::conflict(
+            return Err(Error::conflict(
                 path,
                 format!("refers to {which}, but the scenario has {count}"),
-                &hint,
+                hint,
             ));
         };
 
@@ -379,7 +370,7 @@ impl ScenarioBuilder {
     ///
     /// # Errors
     /// If the list becomes too long.
-    pub fn add_threshold(&mut self, text: &str) -> Result<(), ScenarioError> {
+    pub fn add_threshold(&mut self, text: &str) -> Result<(), Error> {
         let mut all = self.get("thresholds").and_then(Value::as_array).cloned().unwrap_or_default();
         if !all.contains(&text.into()) {
             all.push(text.into());

@@ -1,9 +1,9 @@
 //! The `clock` key. Nodes outside the simulator run on either the wall clock or the stepped clock, a virtual
 //! clock that advances only when all nodes are idle.
 
-use rumormill_protocol::choices;
+use rumormill_protocol::{Error, choices};
 
-use crate::{Scenario, ScenarioError};
+use crate::Scenario;
 
 choices! {
     /// The clock that drives real nodes.
@@ -25,7 +25,7 @@ impl Scenario {
     ///
     /// # Errors
     /// If the stepped clock is combined with out-of-process nodes or a zero-latency link.
-    pub fn check_clock(&self) -> Result<(), ScenarioError> {
+    pub fn check_clock(&self) -> Result<(), Error> {
         if self.clock() != Some(Clock::Stepped) {
             return Ok(());
         }
@@ -33,18 +33,14 @@ impl Scenario {
         if self.run.on.needs_real_time() {
             let problem =
                 "is \"stepped\", but external programs and remote hosts only support real time".to_owned();
-            return Err(ScenarioError::conflict("clock", problem, "use `--clock real`"));
+            return Err(Error::conflict("clock", problem, "use `--clock real`"));
         }
 
         if self.latency_min().is_zero() {
             let key =
                 if self.network.latency.is_zero() { "network.latency" } else { "network.between.latency" };
             let problem = "is 0, but the stepped clock uses the lowest latency as its step size".to_owned();
-            return Err(ScenarioError::conflict(
-                key,
-                problem,
-                "set a nonzero latency, or use `--clock real`",
-            ));
+            return Err(Error::conflict(key, problem, "set a nonzero latency, or use `--clock real`"));
         }
 
         Ok(())

@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use rumormill_protocol::text::shortened;
 use toml::{Table, Value};
 
 use crate::{
-    Clock, Protocols, Scenario, error::shortened, keys, paths, protocols::PRESET,
-    settings::network::SIMULATED_LATENCY,
+    Clock, Protocols, Scenario, keys, paths, protocols::PRESET, settings::network::SIMULATED_LATENCY,
 };
 
 /// Keys that every report shows in its title.

@@ -5,7 +5,7 @@ mod kind;
 use std::time::Duration;
 
 use rumormill_protocol::{
-    NodeId,
+    Error, NodeId,
     settings::{As, DAY, HOUR, Interval, Span, Syntax, value_schema},
 };
 use schemars::{JsonSchema, Schema};
@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use smart_default::SmartDefault;
 use toml::{Table, Value};
 
-use crate::{NodeSelector, ScenarioError, keys};
+use crate::{NodeSelector, keys};
 
 pub use kind::{Direction, FaultKind, FaultSettings, HostState, RecurrenceTiming, RestartAddress};
 pub(crate) use kind::{Requirement, keys_of};
@@ -138,7 +138,7 @@ impl Syntax for Sides {
 const RECURRENCE: [&str; 3] = ["every", "repeat_for", "timing"];
 
 /// Checks for missing and incompatible keys. Each value must already have been validated.
-pub(crate) fn check(fault: &Table) -> Result<(), ScenarioError> {
+pub(crate) fn check(fault: &Table) -> Result<(), Error> {
     let kind: FaultKind = fault["kind"].clone().try_into().expect("the key was checked");
     let keys = keys_of(kind);
     let has_sides = fault.contains_key("between") && kind.affects_links();
@@ -147,13 +147,13 @@ pub(crate) fn check(fault: &Table) -> Result<(), ScenarioError> {
     }
     if has_sides && fault.contains_key("nodes") {
         let problem = "cannot be used with `fault.nodes`".to_owned();
-        return Err(ScenarioError::conflict("fault.between", problem, "remove one of them"));
+        return Err(Error::conflict("fault.between", problem, "remove one of them"));
     }
 
     for name in fault.keys() {
         if !["at", "kind", "nodes"].contains(&name.as_str()) && keys.iter().all(|(key, _)| key != name) {
             let problem = format!("does not apply to \"{kind}\" faults");
-            return Err(ScenarioError::conflict(&format!("fault.{name}"), problem, "remove it"));
+            return Err(Error::conflict(&format!("fault.{name}"), problem, "remove it"));
         }
     }
 
@@ -164,7 +164,7 @@ pub(crate) fn check(fault: &Table) -> Result<(), ScenarioError> {
         if fault.contains_key("over") {
             let problem = "has no effect on a recurring fault".to_owned();
             let hint = "remove it, or remove `fault.every` and `fault.repeat_for`";
-            return Err(ScenarioError::conflict("fault.over", problem, hint));
+            return Err(Error::conflict("fault.over", problem, hint));
         }
     }
 
@@ -177,6 +177,6 @@ pub(crate) fn check(fault: &Table) -> Result<(), ScenarioError> {
     }
 }
 
-fn missing_key_error(name: &str) -> ScenarioError {
+fn missing_key_error(name: &str) -> Error {
     keys::fixed(&format!("fault.{name}")).expect("it is a field of `Fault`").missing_error()
 }

@@ -1,13 +1,13 @@
 //! Per-group overrides (`[[group]]`), for modeling a partial upgrade or nodes on slower links.
 
-use rumormill_protocol::{NodeId, NodeSet, settings::As};
+use rumormill_protocol::{Error, NodeId, NodeSet, settings::As};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use smart_default::SmartDefault;
 use toml::Table;
 
 use crate::{
-    DeclaredProtocol, NodeSelector, ProtocolSettings, Rate, Scenario, ScenarioError, ScenarioKey, keys,
+    DeclaredProtocol, NodeSelector, ProtocolSettings, Rate, Scenario, ScenarioKey, keys, paths::invalid_value,
 };
 
 /// A set of nodes that overrides cluster-wide settings.
@@ -40,10 +40,10 @@ impl Group {
         &mut self,
         common: &ProtocolSettings,
         protocol: &DeclaredProtocol,
-    ) -> Result<(), ScenarioError> {
+    ) -> Result<(), Error> {
         if self.nodes == NodeSelector::Leader {
             let key = keys::fixed("group.nodes").expect("it is a field");
-            return Err(ScenarioError::invalid_value(&key.path, &"leader".into(), &key.takes));
+            return Err(invalid_value(&key.path, &"leader".into(), &key.takes));
         }
 
         let mut all = common.explicit.clone();
@@ -58,14 +58,14 @@ fn reject_cluster_wide_overrides(
     protocol: &DeclaredProtocol,
     common: &ProtocolSettings,
     group: &ProtocolSettings,
-) -> Result<(), ScenarioError> {
+) -> Result<(), Error> {
     for name in protocol.keys.iter().filter(|key| key.is_cluster_wide).map(ScenarioKey::name) {
         if let Some((default, own)) = common.values.get(name).zip(group.values.get(name))
             && default != own
         {
             let problem = format!("is {own}, but must match `node.{name}` ({default}) on all nodes");
             let hint = format!("set `node.{name}` instead");
-            return Err(ScenarioError::conflict(&format!("group.node.{name}"), problem, &hint));
+            return Err(Error::conflict(&format!("group.node.{name}"), problem, hint));
         }
     }
     Ok(())

@@ -6,15 +6,18 @@ pub(crate) mod search;
 use std::sync::LazyLock;
 
 use humantime::format_duration;
-use rumormill_protocol::settings::{CLUSTER_WIDE, EXPECTED, round_trip, schema_of};
+use rumormill_protocol::{
+    Error,
+    settings::{CLUSTER_WIDE, EXPECTED, round_trip, schema_of},
+};
 use serde::Serialize;
 use serde_json::Value as Json;
 use toml::{Table, Value};
 
 use crate::{
-    FaultKind, Protocols, Scenario, ScenarioError,
+    FaultKind, Protocols, Scenario,
     fault::{self, Requirement},
-    paths,
+    paths::{self, invalid_value},
     workload::rate,
 };
 
@@ -95,7 +98,7 @@ impl ScenarioKey {
         shown: &str,
         value: &Value,
         protocols: &Protocols,
-    ) -> Result<Value, ScenarioError> {
+    ) -> Result<Value, Error> {
         if path == "protocol" {
             protocols.find(&paths::unquoted(value))?;
         }
@@ -103,11 +106,12 @@ impl ScenarioKey {
         let is_name = |accepted: &Value| accepted.is_str() && value.is_table();
         let accepted = normalize(path, value, protocols)
             .filter(|accepted| self.shape == Shape::Value && !is_name(accepted));
-        accepted.ok_or_else(|| ScenarioError::invalid_value(shown, value, &self.takes))
+        accepted.ok_or_else(|| invalid_value(shown, value, &self.takes))
     }
 
-    pub(crate) fn missing_error(&self) -> ScenarioError {
-        ScenarioError::Missing { key: self.path.clone(), expected: self.takes.clone() }
+    pub(crate) fn missing_error(&self) -> Error {
+        let Self { path, takes, .. } = self;
+        Error::input(format!("missing key `{path}`")).hint(format!("set it to {takes}")).with_key(path)
     }
 
     fn new(path: String, schema: &Json, is_required: bool) -> Self {

@@ -12,7 +12,6 @@ mod clock;
 mod crash_round;
 mod differences;
 mod drain;
-mod error;
 mod fault;
 mod fidelity;
 mod group;
@@ -47,12 +46,11 @@ mod writes;
 mod zones;
 
 pub use backend::BackendKind;
-pub use builder::{ReadText, ReadTextError, ScenarioBuilder};
+pub use builder::{ReadText, ScenarioBuilder};
 pub use clock::Clock;
 pub use differences::{
     KeyDifference, changed_settings, differences, explicit_differences, explicit_settings,
 };
-pub use error::{ScenarioError, shortened};
 pub use fault::{Direction, Fault, FaultKind, FaultSettings, HostState, RecurrenceTiming, RestartAddress};
 pub use fidelity::{AUTO_QUIC_NODES_MAX, Fidelity};
 pub use group::Group;

@@ -2,11 +2,11 @@
 
 pub(crate) mod axis;
 
-use rumormill_protocol::NodeKind;
+use rumormill_protocol::{Error, NodeKind};
 use toml::{Table, Value};
 
 use crate::{
-    DeclaredProtocol, Scenario, ScenarioBuilder, ScenarioError, keys,
+    DeclaredProtocol, Scenario, ScenarioBuilder, keys,
     matrix::axis::Axis,
     paths,
     workload::{rate, sizes},
@@ -43,10 +43,7 @@ impl ScenarioBuilder {
     ///
     /// # Errors
     /// If the matrix is too large, or any case is invalid.
-    pub fn into_matrix(
-        mut self,
-        finish: impl Fn(Self) -> Result<Scenario, ScenarioError>,
-    ) -> Result<Matrix, ScenarioError> {
+    pub fn into_matrix(mut self, finish: impl Fn(Self) -> Result<Scenario, Error>) -> Result<Matrix, Error> {
         // Clamp before expanding, so that the saved scenario has the size that was used.
         self.clamp_default_size()?;
         if self.has_default_size && self.is_swept(sizes::VALUE_BYTES) {
@@ -76,13 +73,13 @@ impl ScenarioBuilder {
         Some(&self.axes.first()?.key)
     }
 
-    fn combination_count(&self) -> Result<usize, ScenarioError> {
+    fn combination_count(&self) -> Result<usize, Error> {
         let lengths = self.expanded_axes.iter().map(|axis| axis.values.len());
         let count = lengths.clone().fold(1, usize::saturating_mul);
         if count > Matrix::CASES_MAX {
             let product = Vec::from_iter(lengths.map(|length| length.to_string())).join(" × ");
             let problem = format!("expands to {product} cases (the maximum is {})", Matrix::CASES_MAX);
-            return Err(ScenarioError::conflict("matrix", problem, "sweep fewer values"));
+            return Err(Error::conflict("matrix", problem, "sweep fewer values"));
         }
 
         let repetitions = self.get("repetitions").and_then(Value::as_integer).map_or(1, i64::unsigned_abs);
@@ -90,7 +87,7 @@ impl ScenarioBuilder {
             let problem = format!(
                 "is {repetitions}, which results in {count} × {repetitions} runs (the maximum is {RUNS_MAX})"
             );
-            return Err(ScenarioError::conflict("repetitions", problem, "lower it, or sweep fewer values"));
+            return Err(Error::conflict("repetitions", problem, "lower it, or sweep fewer values"));
         }
         Ok(count)
     }
@@ -99,8 +96,8 @@ impl ScenarioBuilder {
     fn case(
         &self,
         mut number: usize,
-        finish: impl Fn(Self) -> Result<Scenario, ScenarioError>,
-    ) -> Result<Option<Case>, ScenarioError> {
+        finish: impl Fn(Self) -> Result<Scenario, Error>,
+    ) -> Result<Option<Case>, Error> {
         let mut builder = self.clone();
         let mut choices = Vec::new();
         for axis in self.expanded_axes.iter().rev() {
@@ -153,22 +150,22 @@ fn has_key(protocol: &DeclaredProtocol, key: &str) -> bool {
 }
 
 /// Plans every repetition up front, because churn may run out of nodes with only some seeds.
-fn check_repetitions(scenario: Scenario) -> Result<Scenario, ScenarioError> {
+fn check_repetitions(scenario: Scenario) -> Result<Scenario, Error> {
     for number in 1..scenario.repetition_count() {
         scenario.repetition(number)?;
     }
     Ok(scenario)
 }
 
-fn at_point(point: &[(String, String)], error: ScenarioError) -> ScenarioError {
+fn at_point(point: &[(String, String)], error: Error) -> Error {
     // An error that depends on the variant names it, unless it is about a setting of that protocol.
-    let is_setting = error.key().and_then(keys::node_setting).is_some();
+    let is_setting = error.key.as_deref().and_then(keys::node_setting).is_some();
     let pairs = point
         .iter()
         .filter(|(key, _)| key != SYNC && (key != PROTOCOL || is_setting))
         .map(|(key, value)| format!("{key}={value}"));
     let point = Vec::from_iter(pairs).join(", ");
-    if point.is_empty() { error } else { ScenarioError::AtPoint { point, error: Box::new(error) } }
+    if point.is_empty() { error } else { error.context(format!("at sweep point {point}")) }
 }
 
 impl Matrix {
@@ -227,13 +224,13 @@ mod tests {
     use super::*;
     use crate::testing;
 
-    fn expand(text: &str) -> Result<Matrix, ScenarioError> {
+    fn expand(text: &str) -> Result<Matrix, Error> {
         let mut builder = testing::builder();
         builder.overlay(text)?;
         builder.into_matrix(ScenarioBuilder::finish)
     }
 
-    fn rejection(text: &str) -> ScenarioError {
+    fn rejection(text: &str) -> Error {
         expand(text).expect_err("an invalid scenario")
     }
 

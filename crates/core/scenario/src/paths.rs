@@ -1,5 +1,8 @@
 //! Dotted paths into TOML tables, such as `cluster.nodes` or `fault.2.at`.
 
+use std::fmt::Display;
+
+use rumormill_protocol::{Error, text::shortened};
 use toml::{Table, Value};
 
 /// Arrays of tables whose keys can be set or swept by path.
@@ -75,4 +78,14 @@ pub(crate) fn without_index(key: &str) -> String {
 /// A value as the command line spells it.
 pub(crate) fn unquoted(value: &Value) -> String {
     value.as_str().map_or_else(|| value.to_string(), str::to_owned)
+}
+
+/// The error for a value of the wrong type or out of range.
+pub(crate) fn invalid_value(path: &str, value: &Value, expected: impl Display) -> Error {
+    let text = match value {
+        Value::String(text) => format!("{text:?}"),
+        other => other.to_string().replace('\n', " "),
+    };
+    let error = Error::input(format!("invalid value {} for `{path}`", shortened(&text)));
+    error.hint(format!("expected {expected}")).with_key(path)
 }

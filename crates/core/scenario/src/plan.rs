@@ -4,9 +4,9 @@ use std::{collections::BTreeSet, time::Duration};
 
 use humantime::format_duration;
 use rand::RngExt;
-use rumormill_protocol::{NodeId, Random, RandomStream, derive_seed, seeded_rng};
+use rumormill_protocol::{Error, NodeId, Random, RandomStream, derive_seed, seeded_rng};
 
-use crate::{FaultKind, PlannedFault, Scenario, ScenarioError, selection::select};
+use crate::{FaultKind, PlannedFault, Scenario, selection::select};
 
 /// The schedule of faults, joins and leaves, with their nodes selected.
 ///
@@ -61,7 +61,7 @@ impl FaultPlan {
     ///
     /// # Errors
     /// If a fault or a leave needs more nodes than are available.
-    pub(crate) fn new(scenario: &Scenario) -> Result<Self, ScenarioError> {
+    pub(crate) fn new(scenario: &Scenario) -> Result<Self, Error> {
         let mut plan = Self::from_trace(scenario);
         plan.faults = select(scenario, &plan)?;
 
@@ -117,7 +117,7 @@ impl FaultPlan {
                     "is {rate}, so the cluster runs out of nodes that can leave {at} into the measured phase"
                 );
                 let hint = "lower it, or raise `cluster.nodes` or `workload.joins_per_second`";
-                return Err(ScenarioError::conflict("workload.leaves_per_second", problem, hint));
+                return Err(Error::conflict("workload.leaves_per_second", problem, hint));
             }
             plan.leaves
                 .push((at, leave_candidates.swap_remove(random.random_range(0..leave_candidates.len()))));

@@ -1,6 +1,6 @@
 //! The built-in scenarios for `--preset`.
 
-use crate::ScenarioError;
+use rumormill_protocol::Error;
 
 /// A preset's name and TOML source.
 type BuiltInScenario = (&'static str, &'static str);
@@ -39,14 +39,15 @@ pub(crate) fn all() -> impl Iterator<Item = &'static BuiltInScenario> {
 }
 
 /// Looks up a preset's TOML source.
-pub(crate) fn text(name: &str) -> Result<&'static str, ScenarioError> {
+pub(crate) fn text(name: &str) -> Result<&'static str, Error> {
     if let Some((_, text)) = all().find(|(candidate, _)| *candidate == name) {
         return Ok(text);
     }
     let nearest = presets().min_by_key(|preset| strsim::osa_distance(name, preset));
     let nearest = nearest.expect("there are presets");
     let presets = presets().collect::<Vec<_>>().join(", ");
-    Err(ScenarioError::UnknownPreset { name: name.escape_debug().to_string(), nearest, presets })
+    Err(Error::input(format!("unknown preset `{}`", name.escape_debug()))
+        .hint(format!("did you mean `{nearest}`? Available presets: {presets}")))
 }
 
 /// The comment on the first line of a built-in file, which describes it.

@@ -7,9 +7,10 @@ use std::{
 };
 
 use rumormill_protocol::{
-    AnySpec, ClusterShape, Declaration, ExternalDeclaration, NodeKind, NodeSetup, Preset,
-    ProtocolCapabilities, SettingConflict, Settings,
+    AnySpec, ClusterShape, Declaration, Error, ExternalDeclaration, NodeKind, NodeSetup, Preset,
+    ProtocolCapabilities, Settings,
     settings::{ResolvedSettings, Syntax, choice_schema},
+    text::shortened,
 };
 use schemars::{JsonSchema, Schema, json_schema};
 use serde::{Deserialize, Serialize};
@@ -17,7 +18,11 @@ use serde_json::Value as Json;
 use smart_default::SmartDefault;
 use toml::{Table, Value};
 
-use crate::{ScenarioError, ScenarioKey, keys, limits::WRITE_BYTES_MAX, paths, shortened};
+use crate::{
+    ScenarioKey, keys,
+    limits::WRITE_BYTES_MAX,
+    paths::{self, invalid_value},
+};
 
 /// Maximum edit distance at which an unknown name is treated as a typo.
 const TYPO_DISTANCE_MAX: usize = 2;
@@ -86,7 +91,7 @@ impl Protocols {
     ///
     /// # Errors
     /// If there is no such protocol.
-    pub fn find(&self, name: &str) -> Result<&DeclaredProtocol, ScenarioError> {
+    pub fn find(&self, name: &str) -> Result<&DeclaredProtocol, Error> {
         match self.iter().find(|protocol| protocol.name == name) {
             Some(protocol) => Ok(protocol),
             None if NodeKind::from_name(name) == NodeKind::Program => Ok(&PROGRAM),
@@ -94,23 +99,19 @@ impl Protocols {
         }
     }
 
-    fn unknown_protocol_error(&self, name: &str) -> ScenarioError {
+    fn unknown_protocol_error(&self, name: &str) -> Error {
         let built_in = self.iter().filter(|protocol| protocol.kind != NodeKind::Program);
         let names: Vec<_> = built_in.map(|protocol| protocol.name).collect();
         let choices = format!(
             "choose one of {}, or measure real code with `run --program` or `run --library`",
             names.join(", ")
         );
-        let hint = match self.suggestion(name) {
-            Some(suggestion) => format!("{suggestion}\nhint: otherwise, {choices}"),
-            None => choices,
-        };
 
-        ScenarioError::conflict(
-            "protocol",
-            format!("is {:?}, which is not a built-in protocol", shortened(name)),
-            &hint,
-        )
+        let problem = format!("is {:?}, which is not a built-in protocol", shortened(name));
+        match self.suggestion(name) {
+            Some(hint) => Error::conflict("protocol", problem, hint).hint(format!("otherwise, {choices}")),
+            None => Error::conflict("protocol", problem, choices),
+        }
     }
 
     /// What the user probably meant by an unknown protocol name.
@@ -257,22 +258,18 @@ impl DeclaredProtocol {
     ///
     /// # Errors
     /// If two settings contradict each other, or a value is allowed only for another protocol.
-    pub fn settings(&self, node: &Table) -> Result<ProtocolSettings, ScenarioError> {
+    pub fn settings(&self, node: &Table) -> Result<ProtocolSettings, Error> {
         let mut own = Table::new();
         for (name, value) in node.iter().filter(|(name, _)| *name != PRESET) {
             let Some(key) = self.key(name) else { continue };
-            let invalid = || ScenarioError::invalid_value(&key.path, value, &key.takes);
+            let invalid = || invalid_value(&key.path, value, &key.takes);
             own.insert(name.clone(), self.normalize(name, value).ok_or_else(invalid)?);
         }
 
         let preset = node.get(PRESET).and_then(|name| self.preset(name)).or(self.declaration.presets.first());
         let preset_values = preset.map_or("", |preset| preset.values).parse().expect("a preset is TOML");
         let ResolvedSettings { typed, mut values, mut capabilities } =
-            (self.declaration.resolve)(&own, preset_values).map_err(
-                |SettingConflict { setting, problem, fix }| {
-                    ScenarioError::conflict(&format!("node.{setting}"), problem, fix)
-                },
-            )?;
+            (self.declaration.resolve)(&own, preset_values)?;
 
         capabilities.writes_are_events &= !self.external.keeps_state;
         for (name, default) in &self.external.settings {

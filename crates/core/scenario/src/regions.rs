@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use rumormill_protocol::ZONES_MAX;
+use rumormill_protocol::{Error, ZONES_MAX};
 use toml::{Table, Value};
 
 use crate::{
-    ScenarioError, keys,
+    keys,
     name::is_name,
     table::{CsvCell, TextFile},
 };
@@ -58,7 +58,7 @@ struct Regions {
 }
 
 /// Converts a matrix file into the equivalent `zones` and `network.between` keys.
-pub(crate) fn read(file: TextFile<'_>) -> Result<Table, ScenarioError> {
+pub(crate) fn read(file: TextFile<'_>) -> Result<Table, Error> {
     let mut regions = Regions::default();
     let mut parts = Vec::<RegionTable>::new();
     for row in file.rows() {
@@ -70,14 +70,15 @@ pub(crate) fn read(file: TextFile<'_>) -> Result<Table, ScenarioError> {
         let current_part = if begins_table { None } else { parts.last_mut() };
         let Some(part) = current_part else {
             if rest.is_empty() {
-                let problem =
-                    "the header has only one column\nhint: separate columns with commas, semicolons or tabs";
-                return Err(file.error(first, problem));
+                return Err(file
+                    .error(first, "the header has only one column")
+                    .hint("separate columns with commas, semicolons or tabs"));
             }
 
-            let problem =
-                || format!("invalid unit {:?} in the top-left cell\nhint: expected {QUANTITIES}", first.text);
-            let quantity = Quantity::read(&first.text).ok_or_else(|| file.error(first, problem()))?;
+            let quantity = Quantity::read(&first.text).ok_or_else(|| {
+                file.error(first, format!("invalid unit {:?} in the top-left cell", first.text))
+                    .hint(format!("expected {QUANTITIES}"))
+            })?;
             let columns =
                 rest.iter().map(|cell| regions.register_line(file, cell)).collect::<Result<_, _>>()?;
             parts.push(RegionTable { quantity, columns, rows: vec![(Line::Nothing, first.line)] });
@@ -134,7 +135,7 @@ impl Quantity {
     }
 
     /// Converts a cell to a validated TOML value.
-    fn value(&self, file: TextFile<'_>, cell: &CsvCell) -> Result<Value, ScenarioError> {
+    fn value(&self, file: TextFile<'_>, cell: &CsvCell) -> Result<Value, Error> {
         let path = format!("network.between.{}", self.key);
         let value = cell.number(&self.unit).map(|number| match self.key {
             "loss" => Value::Float((number * self.factor * 1e9).round() / 1e9),
@@ -145,10 +146,8 @@ impl Quantity {
         value.filter(|value| keys::is_valid(&path, value)).ok_or_else(|| {
             let expected = &keys::fixed(&path).expect("it is a field of `ZoneLink`").takes;
             let unit = if self.unit.is_empty() { String::new() } else { format!(" in {}", self.unit) };
-            file.error(
-                cell,
-                format!("invalid {}{unit}: {:?}\nhint: expected {expected}", self.key, cell.text),
-            )
+            file.error(cell, format!("invalid {}{unit}: {:?}", self.key, cell.text))
+                .hint(format!("expected {expected}"))
         })
     }
 }
@@ -173,7 +172,7 @@ impl Regions {
     }
 
     /// Classifies a row or column by its header cell, registering its region if it is new.
-    fn register_line(&mut self, file: TextFile<'_>, cell: &CsvCell) -> Result<Line, ScenarioError> {
+    fn register_line(&mut self, file: TextFile<'_>, cell: &CsvCell) -> Result<Line, Error> {
         let name = to_zone_name(&cell.text);
         if cell.text.is_empty() {
             return Ok(Line::Nothing);
@@ -182,14 +181,15 @@ impl Regions {
             return Ok(Line::Sizes);
         }
         if !is_name(&name) {
-            let problem = format!("invalid region name {:?}\nhint: use ASCII letters or digits", cell.text);
-            return Err(file.error(cell, problem));
+            return Err(file
+                .error(cell, format!("invalid region name {:?}", cell.text))
+                .hint("use ASCII letters or digits"));
         }
 
         let known = self.names.iter().position(|known| *known == name);
         if known.is_none() {
             if self.names.len() == ZONES_MAX {
-                return Err(file.error(cell, format!("too many regions\nhint: use at most {ZONES_MAX}")));
+                return Err(file.error(cell, "too many regions").hint(format!("use at most {ZONES_MAX}")));
             }
             self.names.push(name);
         }
@@ -203,7 +203,7 @@ impl Regions {
         quantity: &Quantity,
         lines: [Line; 2],
         cell: &CsvCell,
-    ) -> Result<(), ScenarioError> {
+    ) -> Result<(), Error> {
         let is_new = match lines {
             [Line::Region(from), Line::Region(to)] => {
                 let value = quantity.value(file, cell)?;
@@ -211,29 +211,31 @@ impl Regions {
             }
             [Line::Region(region), Line::Sizes] | [Line::Sizes, Line::Region(region)] => {
                 let size = cell.number("%").ok_or_else(|| {
-                    file.error(cell, format!("invalid region size {:?}\nhint: expected a number", cell.text))
+                    file.error(cell, format!("invalid region size {:?}", cell.text)).hint("expected a number")
                 })?;
                 self.sizes.insert(region, size).is_none()
             }
-            _ => return Err(file.error(cell, "value in an unnamed row or column\nhint: add a region name")),
+            _ => return Err(file.error(cell, "value in an unnamed row or column").hint("add a region name")),
         };
 
         if is_new {
             Ok(())
         } else {
-            Err(file.error(cell, "duplicate value\nhint: remove the repeated row or column"))
+            Err(file.error(cell, "duplicate value").hint("remove the repeated row or column"))
         }
     }
 
     /// Drops empty regions, and checks that every table covers all remaining pairs.
-    fn prune_and_check(&mut self, file: TextFile<'_>, parts: &[RegionTable]) -> Result<(), ScenarioError> {
+    fn prune_and_check(&mut self, file: TextFile<'_>, parts: &[RegionTable]) -> Result<(), Error> {
         if self.sizes.is_empty() {
             self.sizes = (0..self.names.len()).map(|region| (region, 1.0)).collect();
         }
         self.sizes.retain(|_, size| *size > 0.0);
         if self.sizes.is_empty() {
             let first = CsvCell { text: String::new(), line: 1, column: 1 };
-            return Err(file.error(&first, "no region has any nodes\nhint: add a region with a nonzero size"));
+            return Err(file
+                .error(&first, "no region has any nodes")
+                .hint("add a region with a nonzero size"));
         }
 
         let regions: Vec<_> = self.sizes.keys().copied().collect();
@@ -246,11 +248,12 @@ impl Regions {
                 {
                     let first = &self.names[other];
                     let second = &self.names[region];
-                    let problem = format!(
-                        "missing {key} between `{first}` and `{second}`\n\
-                        hint: add a value for at least one direction"
-                    );
-                    return Err(file.error(&part.locate(other, region), problem));
+                    return Err(file
+                        .error(
+                            &part.locate(other, region),
+                            format!("missing {key} between `{first}` and `{second}`"),
+                        )
+                        .hint("add a value for at least one direction"));
                 }
             }
         }
@@ -318,7 +321,7 @@ mod tests {
     use super::*;
     use crate::{Scenario, testing};
 
-    fn scenario(text: &str) -> Result<Scenario, ScenarioError> {
+    fn scenario(text: &str) -> Result<Scenario, Error> {
         let mut builder = testing::builder();
         builder.set_value(KEY, text.into())?;
         builder.finish()
@@ -342,7 +345,7 @@ mod tests {
 | **Sao Paulo** |  146 | 130 | 119 |  |
 ";
         let error = scenario(published).expect_err("could be one-way or round-trip");
-        assert!(matches!(error, ScenarioError::InTable { line: 2, column: 1, .. }), "{error}");
+        assert!(error.message.contains("line 2, column 1:"), "{error}");
 
         let scenario =
             scenario(&published.replace("Average latency (ms)", "Round trip (ms)")).expect("a valid table");
@@ -412,6 +415,6 @@ mod tests {
 
         let many = (0..=ZONES_MAX).map(|number| format!(",r{number}")).collect::<String>();
         let error = scenario(&format!("ms{many}\n")).expect_err("too many");
-        assert!(matches!(error, ScenarioError::InTable { line: 1, column: 66, .. }), "{error}");
+        assert!(error.message.contains("line 1, column 66:"), "{error}");
     }
 }

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use rumormill_protocol::mix;
+use rumormill_protocol::{Error, mix};
 
-use crate::{Clock, Scenario, ScenarioError};
+use crate::{Clock, Scenario};
 
 /// The fewest runs that give a useful standard deviation.
 const REPETITIONS: u64 = 3;
@@ -32,7 +32,7 @@ impl Scenario {
     ///
     /// # Errors
     /// If this seed makes more nodes leave than are available.
-    pub fn repetition(&self, number: u64) -> Result<Self, ScenarioError> {
+    pub fn repetition(&self, number: u64) -> Result<Self, Error> {
         let mut scenario = self.clone();
         if number > 0 {
             scenario.run.seed = self.seed_of_repetition(number);

@@ -3,9 +3,10 @@
 mod faults;
 
 use humantime::format_duration;
+use rumormill_protocol::Error;
 
 use crate::{
-    Boot, FaultKind, NodeSelector, Scenario, ScenarioError, group,
+    Boot, FaultKind, NodeSelector, Scenario, group,
     limits::{JOINING_NODES_MAX, KEYS_PER_NODE_MAX, STATE_BYTES_MAX},
 };
 
@@ -18,7 +19,7 @@ const PROPOSALS_MAX: f64 = 1e4;
 const HOT_KEY_WRITES_MAX: f64 = 20_000.0;
 
 /// Checks the scenario and plans its faults, joins and leaves.
-pub(super) fn check(scenario: &mut Scenario) -> Result<(), ScenarioError> {
+pub(super) fn check(scenario: &mut Scenario) -> Result<(), Error> {
     reject_real_downlinks(scenario)?;
     cluster(scenario)?;
     scenario.check_zones()?;
@@ -35,7 +36,7 @@ pub(super) fn check(scenario: &mut Scenario) -> Result<(), ScenarioError> {
     state(scenario)
 }
 
-fn cluster(scenario: &Scenario) -> Result<(), ScenarioError> {
+fn cluster(scenario: &Scenario) -> Result<(), Error> {
     let cluster = &scenario.cluster;
 
     let members = group::members(&scenario.groups, cluster.nodes);
@@ -51,7 +52,7 @@ fn cluster(scenario: &Scenario) -> Result<(), ScenarioError> {
     scenario.check_seeds()
 }
 
-fn state(scenario: &Scenario) -> Result<(), ScenarioError> {
+fn state(scenario: &Scenario) -> Result<(), Error> {
     let cluster = &scenario.cluster;
     let nodes = scenario.total_nodes();
     if scenario.node.capabilities.writes_are_events || scenario.traced_workload().is_some() {
@@ -99,7 +100,7 @@ fn state(scenario: &Scenario) -> Result<(), ScenarioError> {
 }
 
 /// Checks nodes that join or leave during the run.
-fn churn(scenario: &Scenario) -> Result<(), ScenarioError> {
+fn churn(scenario: &Scenario) -> Result<(), Error> {
     let measure = scenario.phases.measure.as_secs_f64();
     let storms = scenario.faults.iter().filter(|fault| fault.kind == FaultKind::JoinStorm);
     let mut storm_nodes = 0usize;
@@ -131,7 +132,7 @@ fn churn(scenario: &Scenario) -> Result<(), ScenarioError> {
     Ok(())
 }
 
-fn network(scenario: &Scenario) -> Result<(), ScenarioError> {
+fn network(scenario: &Scenario) -> Result<(), Error> {
     let network = &scenario.network;
     // The mean burst length when losses are independent.
     let burst_min = 1.0 / (1.0 - network.loss);
@@ -145,7 +146,7 @@ fn network(scenario: &Scenario) -> Result<(), ScenarioError> {
     Ok(())
 }
 
-fn workload(scenario: &Scenario) -> Result<(), ScenarioError> {
+fn workload(scenario: &Scenario) -> Result<(), Error> {
     let rate = scenario.peak_writes_per_second();
     fixed_writes(scenario)?;
 
@@ -194,7 +195,7 @@ fn workload(scenario: &Scenario) -> Result<(), ScenarioError> {
 }
 
 /// Checks the times, nodes and sizes of `[[write]]`.
-fn fixed_writes(scenario: &Scenario) -> Result<(), ScenarioError> {
+fn fixed_writes(scenario: &Scenario) -> Result<(), Error> {
     let nodes = scenario.cluster.nodes;
     let measure = scenario.phases.measure;
     for write in &scenario.writes {
@@ -221,13 +222,13 @@ fn fixed_writes(scenario: &Scenario) -> Result<(), ScenarioError> {
     Ok(())
 }
 
-fn conflict(key: &str, problem: String, hint: &str) -> Result<(), ScenarioError> {
-    Err(ScenarioError::conflict(key, problem, hint))
+fn conflict(key: &str, problem: String, hint: &str) -> Result<(), Error> {
+    Err(Error::conflict(key, problem, hint))
 }
 
 /// Rejects downlink limits outside the simulator, because a real receiver can't throttle packets that
 /// have already arrived.
-fn reject_real_downlinks(scenario: &Scenario) -> Result<(), ScenarioError> {
+fn reject_real_downlinks(scenario: &Scenario) -> Result<(), Error> {
     let key = if scenario.network.downlink_rate.bits_per_second.is_some() {
         "network.downlink_rate"
     } else if scenario.group_link_rates().any(|(_, [_, down])| down.bits_per_second.is_some()) {
@@ -240,5 +241,5 @@ fn reject_real_downlinks(scenario: &Scenario) -> Result<(), ScenarioError> {
         return Ok(());
     }
     let hint = "remove the key, or simulate the scenario, as in `run --on sim`";
-    Err(ScenarioError::conflict(key, "is only supported in simulation".to_owned(), hint))
+    Err(Error::conflict(key, "is only supported in simulation", hint))
 }

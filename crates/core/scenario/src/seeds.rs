@@ -3,13 +3,13 @@
 use std::collections::BTreeSet;
 
 use rumormill_protocol::{
-    NodeId,
+    Error, NodeId,
     settings::{Syntax, value_schema},
 };
 use schemars::Schema;
 use toml::Value;
 
-use crate::{Boot, NodeSelector, Scenario, ScenarioError};
+use crate::{Boot, NodeSelector, Scenario};
 
 pub(crate) const KEY: &str = "cluster.seeds";
 
@@ -65,13 +65,13 @@ impl Syntax for Seeds {
 
 impl Scenario {
     /// Checks a list of seed nodes.
-    pub(crate) fn check_seeds(&self) -> Result<(), ScenarioError> {
+    pub(crate) fn check_seeds(&self) -> Result<(), Error> {
         let nodes = self.cluster.nodes;
         let boot = self.cluster.boot;
         if let Some(id) = self.cluster.seeds.listed().iter().find(|id| id.index() >= nodes) {
             let problem = format!("contains node {}, which does not exist", id.0);
             let hint = format!("node IDs range from 0 to {}", nodes - 1);
-            return Err(ScenarioError::conflict(KEY, problem, &hint));
+            return Err(Error::conflict(KEY, problem, hint));
         }
 
         if boot == Boot::Join
@@ -82,7 +82,7 @@ impl Scenario {
                 Seeds::write(self.cluster.seeds.clone())
             );
             let hint = "list consecutive IDs starting at 0, or use a warm boot";
-            return Err(ScenarioError::conflict(KEY, problem, hint));
+            return Err(Error::conflict(KEY, problem, hint));
         }
         Ok(())
     }
@@ -166,10 +166,7 @@ mod tests {
 
         for value in ["[]", "[-1]", "[\"a\"]", "0", "65", "three"] {
             let error = testing::builder().set(&format!("cluster.seeds={value}")).expect_err(value);
-            assert!(
-                matches!(&error, ScenarioError::InvalidValue { expected, .. } if expected.contains("to 64")),
-                "{error}"
-            );
+            assert!(error.hints[0].contains("to 64"), "{error}");
         }
     }
 }

@@ -8,9 +8,9 @@ use std::{
 
 use humantime::format_duration;
 use rand::seq::SliceRandom;
-use rumormill_protocol::{NodeId, Random, RandomStream, derive_seed, rank, seeded_rng};
+use rumormill_protocol::{Error, NodeId, Random, RandomStream, derive_seed, rank, seeded_rng};
 
-use crate::{Boot, Fault, FaultKind, FaultPlan, NodeSelector, PlannedFault, Scenario, ScenarioError};
+use crate::{Boot, Fault, FaultKind, FaultPlan, NodeSelector, PlannedFault, Scenario};
 
 const TRACE_HINT: &str = "put the event in the trace, or add listeners to target with `--nodes`";
 
@@ -24,7 +24,7 @@ const TRACE_HINT: &str = "put the event in the trace, or add listeners to target
 /// - If only some nodes write, faults that stop nodes spare one writer in the same way.
 /// - A `join_storm` allocates IDs after those of the initial nodes.
 /// - The events of a trace, `traced`, take precedence.
-pub(crate) fn select(scenario: &Scenario, traced: &FaultPlan) -> Result<Vec<PlannedFault>, ScenarioError> {
+pub(crate) fn select(scenario: &Scenario, traced: &FaultPlan) -> Result<Vec<PlannedFault>, Error> {
     if scenario.faults.is_empty() && traced.faults.is_empty() {
         return Ok(Vec::new());
     }
@@ -78,7 +78,7 @@ impl<'a> Selection<'a> {
     }
 
     /// Plans all faults that stop nodes.
-    fn plan_stops(&mut self) -> Result<(), ScenarioError> {
+    fn plan_stops(&mut self) -> Result<(), Error> {
         let mut stops = self.faults(true);
         for (_, fault) in &stops {
             for node in fault.nodes.listed_ids().unwrap_or_default() {
@@ -108,7 +108,7 @@ impl<'a> Selection<'a> {
                 self.scenario.nodes_needed_by_trace(fault.at).find(|node| nodes.binary_search(node).is_ok())
             {
                 let problem = format!("stops node {}, which the trace still needs", node.0);
-                return Err(ScenarioError::conflict("fault.nodes", problem, TRACE_HINT));
+                return Err(Error::conflict("fault.nodes", problem, TRACE_HINT));
             }
 
             for node in &nodes {
@@ -124,10 +124,7 @@ impl<'a> Selection<'a> {
     }
 
     /// Maps the index of each fault that stops the leader to its target. Leadership passes on in rank order.
-    fn stopped_leaders(
-        &mut self,
-        stops: &[(usize, &Fault)],
-    ) -> Result<BTreeMap<usize, NodeId>, ScenarioError> {
+    fn stopped_leaders(&mut self, stops: &[(usize, &Fault)]) -> Result<BTreeMap<usize, NodeId>, Error> {
         let mut leader_stops = stops.to_vec();
         leader_stops.retain(|(_, fault)| fault.nodes == NodeSelector::Leader);
         leader_stops.sort_by_key(|(_, fault)| fault.at);
@@ -142,7 +139,7 @@ impl<'a> Selection<'a> {
     }
 
     /// Plans the faults that leave their nodes running. New nodes get IDs from `next_new`.
-    fn plan_others(&mut self, mut next_new: u32) -> Result<(), ScenarioError> {
+    fn plan_others(&mut self, mut next_new: u32) -> Result<(), Error> {
         for (index, fault) in self.faults(false) {
             let nodes = if fault.kind == FaultKind::JoinStorm {
                 let first = next_new;
@@ -173,7 +170,7 @@ impl<'a> Selection<'a> {
     }
 
     /// Selects random nodes for a fault that doesn't stop them.
-    fn draw_for(&mut self, fault: &Fault) -> Result<Vec<NodeId>, ScenarioError> {
+    fn draw_for(&mut self, fault: &Fault) -> Result<Vec<NodeId>, Error> {
         let mut free = self.all.clone();
         let mut preferred = self.survivors.clone();
         let span = fault.span();
@@ -213,14 +210,14 @@ fn draw(
     free: &BTreeSet<NodeId>,
     preferred: &BTreeSet<NodeId>,
     random: &mut Random,
-) -> Result<Vec<NodeId>, ScenarioError> {
+) -> Result<Vec<NodeId>, Error> {
     let needs_seeds = scenario.cluster.boot == Boot::Join || fault.restarts();
     let requested = fault.nodes.count(scenario.cluster.nodes);
     let left = free.len();
     if requested > left && scenario.workload.trace.is_some() {
         let problem =
             format!("is {requested} for a `{}`, but the trace leaves only {left} available", fault.kind);
-        return Err(ScenarioError::conflict("fault.nodes", problem, TRACE_HINT));
+        return Err(Error::conflict("fault.nodes", problem, TRACE_HINT));
     }
     if requested > left {
         return Err(shortage(fault, requested, left));
@@ -265,7 +262,7 @@ fn leader(nodes: &BTreeSet<NodeId>) -> Option<NodeId> {
 }
 
 /// The error for a fault that needs more nodes than are available.
-fn shortage(fault: &Fault, requested: usize, left: usize) -> ScenarioError {
+fn shortage(fault: &Fault, requested: usize, left: usize) -> Error {
     let kind = fault.kind.name();
     let at = format_duration(fault.at);
     let problem = format!(
@@ -273,7 +270,7 @@ fn shortage(fault: &Fault, requested: usize, left: usize) -> ScenarioError {
         leave only {left} available"
     );
     let hint = format!("target at most {left} nodes, or change the other faults' times or targets");
-    ScenarioError::conflict("fault.nodes", problem, &hint)
+    Error::conflict("fault.nodes", problem, hint)
 }
 
 impl Fault {

@@ -11,7 +11,7 @@ pub(crate) mod workload;
 use std::{collections::BTreeMap, time::Duration};
 
 use rumormill_protocol::{
-    ZONES_MAX,
+    Error, ZONES_MAX,
     settings::{As, Integer},
 };
 use schemars::JsonSchema;
@@ -21,8 +21,8 @@ use toml::Table;
 
 use crate::{
     BackendKind, Boot, Clock, ClusterSettings, Fault, FaultPlan, Fidelity, FixedWrites, Group,
-    NetworkSettings, Phases, ProtocolSettings, RUMORMILL, ScenarioError, WorkloadSettings, WriteStage, Zone,
-    matrix, name::Name, paths, topology::Topology, trace, workload::sizes,
+    NetworkSettings, Phases, ProtocolSettings, RUMORMILL, WorkloadSettings, WriteStage, Zone, matrix,
+    name::Name, paths, topology::Topology, trace, workload::sizes,
 };
 
 /// The cluster, network, workload and faults of a benchmark.
@@ -118,7 +118,7 @@ impl Scenario {
     ///
     /// # Errors
     /// If there are too few nodes.
-    pub fn update_plan(&mut self) -> Result<(), ScenarioError> {
+    pub fn update_plan(&mut self) -> Result<(), Error> {
         self.select_writers()?;
         self.plan = FaultPlan::new(self)?;
         Ok(())

@@ -3,12 +3,15 @@
 use std::time::Duration;
 
 use humantime::format_duration;
-use rumormill_protocol::settings::{DAY, Interval, Number};
+use rumormill_protocol::{
+    Error,
+    settings::{DAY, Interval, Number},
+};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use smart_default::SmartDefault;
 
-use crate::{Scenario, ScenarioBuilder, ScenarioError, WRITES_PER_SECOND_MAX};
+use crate::{Scenario, ScenarioBuilder, WRITES_PER_SECOND_MAX};
 
 pub(crate) const KEY: &str = "stage";
 
@@ -59,7 +62,7 @@ impl ScenarioBuilder {
 
 impl Scenario {
     /// Sets the measured phase to the total duration of the stages, if there are any.
-    pub(crate) fn resolve_stages(&mut self) -> Result<(), ScenarioError> {
+    pub(crate) fn resolve_stages(&mut self) -> Result<(), Error> {
         let Some((last, earlier)) = self.stages.split_last_mut() else { return Ok(()) };
 
         // Resizing an idle final stage doesn't change the writes, so `--duration` may do that.
@@ -77,7 +80,7 @@ impl Scenario {
                 self.stages.len(),
                 format_duration(total)
             );
-            return Err(ScenarioError::conflict(KEY, problem, "use fewer or shorter stages"));
+            return Err(Error::conflict(KEY, problem, "use fewer or shorter stages"));
         }
 
         if sets_measure && self.phases.measure != total {
@@ -87,7 +90,7 @@ impl Scenario {
                 format_duration(total)
             );
             let hint = "remove it, or change `stage.duration`; only a final stage without writes is resized";
-            return Err(ScenarioError::conflict("phases.measure", problem, hint));
+            return Err(Error::conflict("phases.measure", problem, hint));
         }
 
         self.phases.measure = total;
@@ -137,7 +140,7 @@ mod tests {
             { duration = "2s", writes_per_second = 500 },
         ]"#;
 
-    fn scenario(layers: &[&str]) -> Result<Scenario, ScenarioError> {
+    fn scenario(layers: &[&str]) -> Result<Scenario, Error> {
         let mut builder = ScenarioBuilder::new(protocols());
         for layer in layers {
             builder.overlay(layer)?;

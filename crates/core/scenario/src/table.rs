@@ -1,8 +1,7 @@
 //! A lenient reader for CSV, TSV and Markdown tables, used for latency matrices.
 
 use csv::{ReaderBuilder, Trim};
-
-use crate::ScenarioError;
+use rumormill_protocol::Error;
 
 /// Column separators in order of preference. The first row determines which one the file uses.
 const SEPARATORS: [u8; 4] = [b'|', b'\t', b';', b','];
@@ -61,13 +60,8 @@ impl TextFile<'_> {
     }
 
     /// Builds an error located at `cell`.
-    pub(crate) fn error(self, cell: &CsvCell, problem: impl Into<String>) -> ScenarioError {
-        ScenarioError::InTable {
-            file: self.name.to_owned(),
-            line: cell.line,
-            column: cell.column,
-            problem: problem.into(),
-        }
+    pub(crate) fn error(self, cell: &CsvCell, problem: impl Into<String>) -> Error {
+        Error::input(problem).context(format!("{}, line {}, column {}", self.name, cell.line, cell.column))
     }
 }
 

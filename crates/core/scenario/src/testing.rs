@@ -4,8 +4,9 @@ use std::fmt::Debug;
 
 use rumormill_models::{BaselineTiming, FocaSettings, MemberlistSettings};
 use rumormill_node::NodeSettings;
+use rumormill_protocol::Error;
 
-use crate::{Protocols, RUMORMILL, ScenarioBuilder, ScenarioError};
+use crate::{Protocols, RUMORMILL, ScenarioBuilder};
 
 pub(crate) fn protocols() -> Protocols {
     let mut protocols = Protocols::default();
@@ -31,30 +32,24 @@ pub(crate) fn preset(name: &str) -> ScenarioBuilder {
 /// Renders each input followed by its error, for a snapshot.
 pub(crate) fn errors<T: Copy + Debug>(
     cases: impl IntoIterator<Item = T>,
-    error: impl Fn(T) -> ScenarioError,
+    error: impl Fn(T) -> Error,
 ) -> String {
     let entries: Vec<_> = cases.into_iter().map(|case| format!("{case:?}\n{}\n", error(case))).collect();
     entries.join("\n")
 }
 
-/// Returns the key in a `Conflict`, and panics on any other error.
+/// Returns the key of a [conflict](Error::conflict), and panics on any other error.
 #[track_caller]
-pub(crate) fn conflict_key(error: &ScenarioError) -> &str {
-    match error {
-        ScenarioError::AtLine { error, .. } | ScenarioError::AtPoint { error, .. } => conflict_key(error),
-        ScenarioError::Conflict { key, .. } => key,
-        other => panic!("expected a conflict, got {other:?}"),
-    }
+pub(crate) fn conflict_key(error: &Error) -> &str {
+    let key = error.key.as_deref().filter(|key| error.message.contains(&format!("`{key}` ")));
+    key.unwrap_or_else(|| panic!("expected a conflict, got {error:?}"))
 }
 
-/// Returns the key and suggestion in an `UnknownKey`, and panics on any other error.
+/// Returns an unknown key and the suggested one, and panics on any other error.
 #[track_caller]
-pub(crate) fn unknown_key(error: &ScenarioError) -> (&str, &str) {
-    match error {
-        ScenarioError::AtLine { error, .. } => unknown_key(error),
-        ScenarioError::UnknownKey { key, nearest, .. } => (key, nearest),
-        other => panic!("expected an unknown key, got {other:?}"),
-    }
+pub(crate) fn unknown_key(error: &Error) -> (&str, &str) {
+    assert!(error.message.contains("unknown key"), "{error}");
+    error.key.as_deref().zip(error.hints[0].split('`').nth(1)).expect("a key and a suggestion")
 }
 
 /// The point of a case, such as `cluster.nodes=100, node.fanout=3`.

@@ -60,10 +60,12 @@ pub(crate) fn expand(name: &Value) -> Table {
 
 #[cfg(test)]
 mod tests {
+    use rumormill_protocol::Error;
+
     use super::*;
     use crate::{Scenario, testing};
 
-    fn scenario(settings: &[&str]) -> Result<Scenario, crate::ScenarioError> {
+    fn scenario(settings: &[&str]) -> Result<Scenario, Error> {
         let mut builder = testing::builder();
         settings.iter().try_for_each(|setting| builder.set(setting))?;
         builder.finish()

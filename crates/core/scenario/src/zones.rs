@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use rumormill_protocol::{
-    NodeId,
+    Error, NodeId,
     settings::{As, Fraction},
 };
 use schemars::JsonSchema;
@@ -12,7 +12,7 @@ use smart_default::SmartDefault;
 use toml::{Table, Value};
 
 use crate::{
-    NodeSelector, Rate, Scenario, ScenarioError, Writer,
+    NodeSelector, Rate, Scenario, Writer,
     name::Name,
     node_selector::{Amount, UnknownZone},
     settings::network::Delay,
@@ -72,7 +72,7 @@ pub struct NetworkPath {
 }
 
 /// Drops a topology's links to any zone that the layer's `own` zone list omits.
-pub(crate) fn keep(topology: &mut Table, own: &Value) -> Result<(), ScenarioError> {
+pub(crate) fn keep(topology: &mut Table, own: &Value) -> Result<(), Error> {
     let own: Vec<Zone> = own.clone().try_into().expect("the layer was checked");
     let mut known: Scenario = topology.clone().try_into().expect("a topology has valid keys");
     if let Some(zone) = own.iter().find(|zone| known.zone(&zone.name).is_none()) {
@@ -189,11 +189,11 @@ impl Scenario {
     }
 
     /// Checks the names and sizes of zones, and the pairs of zones.
-    pub(crate) fn check_zones(&self) -> Result<(), ScenarioError> {
+    pub(crate) fn check_zones(&self) -> Result<(), Error> {
         for (index, zone) in self.zones.iter().enumerate() {
             if self.zones[..index].iter().any(|other| other.name == zone.name) {
                 let problem = format!("defines zone `{}` twice", zone.name);
-                return Err(ScenarioError::conflict("zones", problem, "give each zone a unique name"));
+                return Err(Error::conflict("zones", problem, "give each zone a unique name"));
             }
         }
 
@@ -201,11 +201,7 @@ impl Scenario {
             && let Err(fraction) = sizes(&self.zones, self.cluster.nodes)
         {
             let problem = format!("adds up to {fraction}% of {} nodes", self.cluster.nodes);
-            return Err(ScenarioError::conflict(
-                "zones.nodes",
-                problem,
-                "adjust the zone sizes to add up to 100%",
-            ));
+            return Err(Error::conflict("zones.nodes", problem, "adjust the zone sizes to add up to 100%"));
         }
 
         for (index, pair) in self.network.between.iter().enumerate() {
@@ -214,7 +210,7 @@ impl Scenario {
             }
             if self.network.between[..index].iter().any(|earlier| earlier.zones == pair.zones) {
                 let problem = format!("defines the link between {} twice", pair.zones.join(" and "));
-                return Err(ScenarioError::conflict("network.between", problem, "merge the two entries"));
+                return Err(Error::conflict("network.between", problem, "merge the two entries"));
             }
         }
 
@@ -222,7 +218,7 @@ impl Scenario {
     }
 
     /// Resolves zone names in faults, groups and writes to node IDs.
-    pub(crate) fn resolve_zones(&mut self) -> Result<(), ScenarioError> {
+    pub(crate) fn resolve_zones(&mut self) -> Result<(), Error> {
         let zone_by_node = self.zone_of_first(self.cluster.nodes);
         let mut nodes_by_zone: BTreeMap<&str, Vec<NodeId>> =
             self.zones.iter().map(|zone| (zone.name.as_str(), Vec::new())).collect();
@@ -262,14 +258,14 @@ impl Scenario {
     }
 }
 
-fn unknown_zone_error(key: &str, name: &str, zones: &[Zone]) -> ScenarioError {
+fn unknown_zone_error(key: &str, name: &str, zones: &[Zone]) -> Error {
     let names: Vec<_> = zones.iter().map(|zone| zone.name.as_str()).collect();
     let hint = if names.is_empty() {
         "define zones with `[[zones]]` or `topology`".to_owned()
     } else {
         format!("available zones: {}", names.join(", "))
     };
-    ScenarioError::conflict(key, format!("refers to unknown zone `{name}`"), &hint)
+    Error::conflict(key, format!("refers to unknown zone `{name}`"), hint)
 }
 
 /// Computes each zone's node count. If the sizes don't add up to 100%, the error is their total percentage.
@@ -311,7 +307,7 @@ mod tests {
     use super::*;
     use crate::testing;
 
-    fn scenario(settings: &[&str]) -> Result<Scenario, ScenarioError> {
+    fn scenario(settings: &[&str]) -> Result<Scenario, Error> {
         let mut builder = testing::builder();
         settings.iter().try_for_each(|setting| builder.set(setting))?;
         builder.finish()

@@ -3,8 +3,8 @@
 use std::path::{Path, PathBuf};
 
 use blake3::Hash;
-use rumormill_harness::{Error, Variant};
-use rumormill_protocol::split_hints;
+use rumormill_harness::Variant;
+use rumormill_protocol::Error;
 use rumormill_report::{Detail, Layout, export, histogram_files, summary_file_names, summary_files};
 use rumormill_results::{Histograms, Report, Run, RunEntry, Summary};
 
@@ -33,8 +33,7 @@ impl Destination {
 
         // Without a readable summary, we can't tell which files are ours.
         let earlier = summary::read(out_dir.path()).map_err(|error| {
-            let error = error.to_string();
-            let (reason, _) = split_hints(&error);
+            let reason = error.message;
             Error::input(format!(
                 "refusing to overwrite `{}/summary.json`: {reason}",
                 out_dir.path().display()

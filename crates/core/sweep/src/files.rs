@@ -10,7 +10,6 @@ pub mod save;
 mod staged_directory;
 pub mod summary;
 mod text;
-mod version;
 
 pub use directory::{OverwritePolicy, RunDirectory, write};
 pub use failure::{failed, user_path_error};

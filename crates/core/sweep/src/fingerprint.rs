@@ -10,7 +10,7 @@ use std::{
 };
 
 use blake3::{Hash, Hasher};
-use rumormill_harness::Error;
+use rumormill_protocol::Error;
 use rumormill_scenario::Scenario;
 
 use crate::{

@@ -2,7 +2,8 @@
 
 use std::path::Path;
 
-use rumormill_harness::{Error, Registry, Variant};
+use rumormill_harness::{Registry, Variant};
+use rumormill_protocol::Error;
 use rumormill_results::{Invocation, RatioMetric, RatioVariants, SummaryBuilder, Threshold};
 use rumormill_scenario::Scenario;
 

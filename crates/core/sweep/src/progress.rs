@@ -5,8 +5,8 @@ use std::{
     sync::{Mutex, Weak},
 };
 
-use rumormill_harness::{Error, LiveRun, Progress};
-use rumormill_protocol::units;
+use rumormill_harness::{LiveRun, Progress};
+use rumormill_protocol::{Error, units};
 use rumormill_results::Summary;
 
 /// Extends the per-run [`Progress`] callbacks with events about the whole sweep.
@@ -34,7 +34,7 @@ pub trait SweepProgress: Progress {
     fn log(&mut self, _line: &str) {}
 
     /// Reports a warning, which must be shown even if progress is hidden.
-    fn warn(&mut self, _message: &str) {}
+    fn warn(&mut self, _error: &Error) {}
 
     /// Announces the overall progress, from 0 to 1, at which the next run will end.
     fn set_next_run_end(&mut self, _end: f64) {}
@@ -42,9 +42,9 @@ pub trait SweepProgress: Progress {
     /// Checks for a pending interrupt.
     ///
     /// # Errors
-    /// [`Error::Interrupted`] if the user has asked to stop.
+    /// If the user has asked to stop.
     fn check_interruption(&self) -> Result<(), Error> {
-        if self.interrupted() { Err(Error::Interrupted) } else { Ok(()) }
+        if self.interrupted() { Err(Error::interrupted()) } else { Ok(()) }
     }
 }
 

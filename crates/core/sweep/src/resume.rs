@@ -11,7 +11,7 @@ use std::{
 };
 
 use blake3::Hash;
-use rumormill_harness::Error;
+use rumormill_protocol::Error;
 use rumormill_report::summary_file_names;
 use rumormill_results::{Recording, Run, Summary};
 

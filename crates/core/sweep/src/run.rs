@@ -6,7 +6,8 @@ use std::{
 };
 
 use blake3::Hash;
-use rumormill_harness::{Error, Variant};
+use rumormill_harness::Variant;
+use rumormill_protocol::Error;
 use rumormill_results::{Run, SummaryBuilder, differences};
 
 use crate::{
@@ -61,7 +62,7 @@ pub fn measure_and_save(
         }
         // If another variant works, the comparison is merely incomplete.
         if sweep.measured_variants.iter().any(|other| *other != variant) {
-            progress.warn(&format!("{variant}: {error}"));
+            progress.warn(&error.context(variant));
         } else {
             failure.get_or_insert(error);
         }
@@ -123,10 +124,10 @@ impl<'a> Sweep<'a> {
         if unused > 0 {
             let runs = if unused == 1 { "run" } else { "runs" };
             let directory = self.draft.directory.path().join(UNUSED_RUNS_DIR);
-            progress.warn(&format!(
+            progress.warn(&Error::input(format!(
                 "{} contains {unused} earlier {runs} that this command can't reuse",
                 directory.display()
-            ));
+            )));
         }
         Ok(waiting)
     }
@@ -135,7 +136,7 @@ impl<'a> Sweep<'a> {
         let mut measurement = match result {
             Ok(measurement) => measurement,
             Err(error) => {
-                if error != Error::Interrupted {
+                if !error.is_interrupted() {
                     self.builder.add_failure(run.index);
                 }
                 self.failures.entry(run.variant.name).or_insert(error);

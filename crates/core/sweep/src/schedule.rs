@@ -15,7 +15,8 @@ use std::{
     time::Instant,
 };
 
-use rumormill_harness::{ClusterError, Error, LiveRun, Progress, comparison};
+use rumormill_harness::{LiveRun, Progress, comparison};
+use rumormill_protocol::Error;
 use rumormill_results::{Run, Statistic, VerdictStatus, metric};
 use rumormill_scenario::Clock;
 use tracing::{debug, info};
@@ -301,7 +302,7 @@ fn spawn<'scope>(
     });
 
     if let Err(error) = spawned {
-        worker.send(Event::End(Box::new(Ok(Err(ClusterError::NoThread(error).into())))));
+        worker.send(Event::End(Box::new(Ok(Err(Error::no_thread(error))))));
     }
 }
 

@@ -17,11 +17,11 @@ pub use child::kill_all;
 use node::{LibraryConfig, LibraryNode};
 use process::Adapter;
 pub use process::Purpose;
-use rumormill_protocol::settings::Interval;
 use rumormill_protocol::{
     AnySpec, Configs, Declaration, ExternalDeclaration, Footprint, LIBRARY, MakeNode, NodeSetup, PoolConfig,
-    Protocol, ProtocolCapabilities, Settings, Transport, Unsupported, make_nodes,
+    Protocol, ProtocolCapabilities, Settings, Transport, make_nodes,
 };
+use rumormill_protocol::{Error, settings::Interval};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use smart_default::SmartDefault;
@@ -95,19 +95,19 @@ impl AnySpec for Library {
         self.adapter.declaration.clone().unwrap_or_default()
     }
 
-    fn limits(&self, setup: &NodeSetup) -> Result<PoolConfig, Unsupported> {
+    fn limits(&self, setup: &NodeSetup) -> Result<PoolConfig, Error> {
         if !setup.cluster.has_virtual_time {
             let name = self.name;
-            return Err(Unsupported(format!(
-                "protocol `{name}` only runs in the simulator\nhint: use `--on sim`"
-            )));
+            return Err(
+                Error::input(format!("protocol `{name}` only runs in the simulator")).hint("use `--on sim`")
+            );
         }
 
         // A scenario must not be able to add lines to the adapter's input.
         for (name, value) in &setup.texts {
             if name.contains(char::is_whitespace) || value.contains(char::is_control) {
                 let name = name.escape_debug();
-                return Err(Unsupported(format!(
+                return Err(Error::input(format!(
                     "`node.{name}` must have a one-word name and a one-line value"
                 )));
             }

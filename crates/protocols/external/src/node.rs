@@ -7,9 +7,9 @@ use std::{
 
 use base64::{Engine, prelude::BASE64_STANDARD};
 use rumormill_protocol::{
-    Channel, Command, ConnectionEvent, DecodeError, Dot, Event, ExternalRuntime, MessageSizes, NodeId,
-    NodeSetup, Output, Protocol, RejectReason, RuntimeFailure, StartParams, Status, Time, Transport,
-    UnreportedData, View, Wire,
+    Channel, Command, ConnectionEvent, DecodeError, Dot, Error, Event, ExternalRuntime, MessageSizes, NodeId,
+    NodeSetup, Output, Protocol, RejectReason, StartParams, Status, Time, Transport, UnreportedData, View,
+    Wire,
 };
 
 use crate::{
@@ -62,7 +62,7 @@ impl ExternalRuntime for LibraryConfig {
         self.process().process_group()
     }
 
-    fn failure(&self) -> Option<RuntimeFailure> {
+    fn failure(&self) -> Option<Error> {
         self.process().failure.clone()
     }
 

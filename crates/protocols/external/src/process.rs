@@ -10,7 +10,8 @@ use std::{
 };
 
 use rumormill_protocol::{
-    ExternalDeclaration, Key, NodeId, RuntimeFailure, RuntimeFailureKind, Time, UnreportedData,
+    Error, ErrorKind, ExternalDeclaration, Key, NodeId, RuntimeFailure, RuntimeFailureKind, Time,
+    UnreportedData,
 };
 use tracing::debug;
 
@@ -116,7 +117,7 @@ pub(crate) struct LibraryProcess {
     pub(crate) checksums: Checksums,
     /// For each node, the size of the last value that it wrote to each key.
     pub(crate) value_bytes: Vec<BTreeMap<Key, usize>>,
-    pub(crate) failure: Option<RuntimeFailure>,
+    pub(crate) failure: Option<Error>,
 }
 
 impl LibraryProcess {
@@ -142,8 +143,7 @@ impl LibraryProcess {
                 Ok(child) => Some(child),
                 Err(error) => {
                     let message = format!("failed to start library `{command}`: {error}");
-                    failure =
-                        Some(RuntimeFailure { kind: RuntimeFailureKind::Unusable, at: Time::ZERO, message });
+                    failure = Some(Error::failed(message));
                     None
                 }
             },
@@ -272,11 +272,14 @@ impl LibraryProcess {
         if !last_lines.is_empty() {
             message += &format!("; stderr: {}", last_lines.join(" / "));
         }
-        if kind == RuntimeFailureKind::Unusable {
-            message += "\nhint: see docs/guide/library.md for the line protocol, and send logs to stderr";
-        }
 
-        self.failure.get_or_insert(RuntimeFailure { kind, at: self.now, message });
+        let error = Error::failed(message);
+        self.failure.get_or_insert(match kind {
+            RuntimeFailureKind::Unusable => {
+                error.hint("see docs/guide/library.md for the line protocol, and send logs to stderr")
+            }
+            kind => error.with_kind(ErrorKind::Library(RuntimeFailure { kind, at: self.now })),
+        });
     }
 }
 
@@ -311,7 +314,10 @@ mod tests {
         process.run(Time(1));
 
         let failure = process.failure.clone().expect("a failure");
-        assert_eq!(failure.kind, RuntimeFailureKind::Hang);
+        assert!(matches!(
+            failure.kind,
+            ErrorKind::Library(RuntimeFailure { kind: RuntimeFailureKind::Hang, .. })
+        ));
         expect_test::expect!["library `sleep 1000` did not respond within 0 s"].assert_eq(&failure.message);
     }
 

@@ -3,8 +3,8 @@
 use std::{net::SocketAddr, sync::Arc};
 
 use rumormill_protocol::{
-    Channel, ClusterShape, Command, ConnectionEvent, Footprint, Identity, MessageCategory, NodeId, NodeSet,
-    Output, PoolConfig, Protocol, ProtocolSpec, StartParams, Status, Time, Unsupported, View, WarmBoot,
+    Channel, ClusterShape, Command, ConnectionEvent, Error, Footprint, Identity, MessageCategory, NodeId,
+    NodeSet, Output, PoolConfig, Protocol, ProtocolSpec, StartParams, Status, Time, View, WarmBoot,
 };
 use serde::{Deserialize, Serialize};
 
@@ -109,15 +109,15 @@ impl ProtocolSpec for AllToAll {
         timing.clone()
     }
 
-    fn limits(timing: &BaselineTiming, cluster: &ClusterShape) -> Result<PoolConfig, Unsupported> {
+    fn limits(timing: &BaselineTiming, cluster: &ClusterShape) -> Result<PoolConfig, Error> {
         let nodes_max = if cluster.has_virtual_time { SIMULATED_NODES_MAX } else { REAL_NODES_MAX };
         if cluster.total_nodes > nodes_max {
-            return Err(Unsupported(format!(
-                "{}, but the full mesh of all-to-all is limited to {nodes_max} nodes on backend `{}`\n\
-                 hint: lower `cluster.nodes`",
+            return Err(Error::input(format!(
+                "{}, but the full mesh of all-to-all is limited to {nodes_max} nodes on backend `{}`",
                 cluster.describe_size(),
                 cluster.backend
-            )));
+            ))
+            .hint("lower `cluster.nodes`"));
         }
         Ok(PoolConfig::full_mesh(cluster.total_nodes, timing.protocol_period))
     }

@@ -4,9 +4,9 @@ use std::{collections::BTreeMap, time::Duration};
 
 use rand::{RngExt, seq::IndexedRandom};
 use rumormill_protocol::{
-    ClusterShape, Command, ConnectionEvent, Counter, Event, Footprint, Key, NodeId, Output, PoolConfig,
-    Protocol, ProtocolSpec, Random, RejectReason, StartParams, Status, StoredState, Time, Transport,
-    Unsupported, Value, View, WarmBoot, seeded_rng,
+    ClusterShape, Command, ConnectionEvent, Counter, Error, Event, Footprint, Key, NodeId, Output,
+    PoolConfig, Protocol, ProtocolSpec, Random, RejectReason, StartParams, Status, StoredState, Time,
+    Transport, Value, View, WarmBoot, seeded_rng,
 };
 
 use crate::writes::WriteStore;
@@ -101,17 +101,17 @@ impl ProtocolSpec for Cassandra {
         }
     }
 
-    fn limits(_: &CassandraSettings, cluster: &ClusterShape) -> Result<PoolConfig, Unsupported> {
-        if let Err(problem) = cluster.require_virtual_time(Self::NAME) {
-            return Err(Unsupported(format!("{problem}, or use `--program cassandra` for real nodes")));
-        }
+    fn limits(_: &CassandraSettings, cluster: &ClusterShape) -> Result<PoolConfig, Error> {
+        cluster
+            .require_virtual_time(Self::NAME)
+            .map_err(|error| error.hint("for real nodes, use `--program cassandra`"))?;
 
         if cluster.total_nodes > NODES_MAX {
             let size = cluster.describe_size();
-            return Err(Unsupported(format!(
-                "{size}, but the cassandra model supports at most {NODES_MAX} nodes\n\
-                 hint: lower `cluster.nodes`"
-            )));
+            return Err(Error::input(format!(
+                "{size}, but the cassandra model supports at most {NODES_MAX} nodes"
+            ))
+            .hint("lower `cluster.nodes`"));
         }
         Ok(PoolConfig::default())
     }

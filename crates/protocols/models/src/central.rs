@@ -3,9 +3,9 @@
 use std::{collections::BTreeMap, net::SocketAddr, sync::Arc};
 
 use rumormill_protocol::{
-    Channel, ClusterShape, Command, ConnectionEvent, Contact, Entry, Footprint, Identity, Key,
-    MessageCategory, NodeId, Output, PoolConfig, Protocol, ProtocolSpec, StartParams, Status, Time,
-    Unsupported, View, WarmBoot,
+    Channel, ClusterShape, Command, ConnectionEvent, Contact, Entry, Error, Footprint, Identity, Key,
+    MessageCategory, NodeId, Output, PoolConfig, Protocol, ProtocolSpec, StartParams, Status, Time, View,
+    WarmBoot,
 };
 use serde::{Deserialize, Serialize};
 
@@ -164,7 +164,7 @@ impl ProtocolSpec for Central {
         CentralConfig { timing: timing.clone(), coordinator: NodeId(0) }
     }
 
-    fn limits(timing: &BaselineTiming, cluster: &ClusterShape) -> Result<PoolConfig, Unsupported> {
+    fn limits(timing: &BaselineTiming, cluster: &ClusterShape) -> Result<PoolConfig, Error> {
         Ok(PoolConfig::full_mesh(cluster.total_nodes, timing.protocol_period))
     }
 

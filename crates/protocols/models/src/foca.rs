@@ -11,9 +11,9 @@ use std::{
 
 use foca::{Codec, Member as Update, Notification, Runtime, State, Timer};
 use rumormill_protocol::{
-    Channel, ClusterShape, Command, ConnectionEvent, Contact, Dot, Event, Footprint, NodeId, NodeSet, Output,
-    PoolConfig, Protocol, ProtocolSpec, Random, RejectReason, StartParams, Status, Time, Transport,
-    Unsupported, Value, View, WarmBoot, idle_connections, seeded_rng,
+    Channel, ClusterShape, Command, ConnectionEvent, Contact, Dot, Error, Event, Footprint, NodeId, NodeSet,
+    Output, PoolConfig, Protocol, ProtocolSpec, Random, RejectReason, StartParams, Status, Time, Transport,
+    Value, View, WarmBoot, idle_connections, seeded_rng,
 };
 
 use crate::{
@@ -101,13 +101,14 @@ impl ProtocolSpec for Foca {
         FocaConfig { settings: settings.clone(), nodes: cluster.total_nodes }
     }
 
-    fn limits(_: &FocaSettings, cluster: &ClusterShape) -> Result<PoolConfig, Unsupported> {
+    fn limits(_: &FocaSettings, cluster: &ClusterShape) -> Result<PoolConfig, Error> {
         if cluster.total_nodes > NODES_MAX {
             let size = cluster.describe_size();
-            return Err(Unsupported(format!(
+            return Err(Error::input(format!(
                 "{size}, but foca is limited to {NODES_MAX} nodes because it scans all members for every \
-                 message\nhint: lower `cluster.nodes`"
-            )));
+                 message"
+            ))
+            .hint("lower `cluster.nodes`"));
         }
         Ok(PoolConfig::for_random_peers(cluster.total_nodes))
     }

@@ -4,9 +4,9 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use rand::RngExt;
 use rumormill_protocol::{
-    Channel, ClusterShape, Command, ConnectionEvent, Contact, Dot, Event, Footprint, MessageCategory, NodeId,
-    Output, PoolConfig, Protocol, ProtocolSpec, Random, RejectReason, StartParams, Time, Transport,
-    Unsupported, Value, View, WarmBoot, seeded_rng,
+    Channel, ClusterShape, Command, ConnectionEvent, Contact, Dot, Error, Event, Footprint, MessageCategory,
+    NodeId, Output, PoolConfig, Protocol, ProtocolSpec, Random, RejectReason, StartParams, Time, Transport,
+    Value, View, WarmBoot, seeded_rng,
 };
 
 use crate::{deadlines::Deadlines, outbox::Outbox, writes::generation_base_counter};
@@ -145,7 +145,7 @@ impl ProtocolSpec for Memberlist {
         MemberlistConfig { settings: settings.clone(), seeds }
     }
 
-    fn limits(_: &MemberlistSettings, cluster: &ClusterShape) -> Result<PoolConfig, Unsupported> {
+    fn limits(_: &MemberlistSettings, cluster: &ClusterShape) -> Result<PoolConfig, Error> {
         cluster.require_virtual_time(Self::NAME)?;
         Ok(PoolConfig::default())
     }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use rumormill_protocol::{
-    ProtocolCapabilities, SettingConflict, Settings, Time,
+    Error, ProtocolCapabilities, Settings, Time,
     settings::{Interval, Number},
 };
 use schemars::JsonSchema;
@@ -36,7 +36,7 @@ impl Settings for BaselineTiming {
         }
     }
 
-    fn check(&self) -> Result<(), SettingConflict> {
+    fn check(&self) -> Result<(), Error> {
         if self.probe_timeout < self.protocol_period {
             return Ok(());
         }
@@ -44,11 +44,11 @@ impl Settings for BaselineTiming {
             "is {:?}, but must be less than `node.protocol_period` ({:?})",
             self.probe_timeout, self.protocol_period
         );
-        Err(SettingConflict {
-            setting: "probe_timeout",
+        Err(Error::conflict(
+            "node.probe_timeout",
             problem,
-            fix: "lower `node.probe_timeout` or raise `node.protocol_period`",
-        })
+            "lower `node.probe_timeout` or raise `node.protocol_period`",
+        ))
     }
 
     fn capabilities(&self) -> ProtocolCapabilities {

@@ -3,8 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use rumormill_protocol::{
-    KeyExpiry, Preset, ProtocolCapabilities, SettingConflict, Settings, SuspicionTimeout, SyncStrategyInfo,
-    choices,
+    Error, KeyExpiry, Preset, ProtocolCapabilities, Settings, SuspicionTimeout, SyncStrategyInfo, choices,
     settings::{As, DAY, HOUR, Integer, Interval, Number, OptionalInterval, SECOND, Span, cluster_wide},
 };
 use schemars::JsonSchema;
@@ -283,8 +282,8 @@ impl Settings for NodeSettings {
         }
     }
 
-    fn check(&self) -> Result<(), SettingConflict> {
-        let conflict = |setting, problem, fix| Err(SettingConflict { setting, problem, fix });
+    fn check(&self) -> Result<(), Error> {
+        let conflict = |key, problem: String, hint| Err(Error::conflict(key, problem, hint));
         let period = self.protocol_period;
         if self.probe_timeout >= period {
             let problem = format!(
@@ -292,7 +291,7 @@ impl Settings for NodeSettings {
                 self.probe_timeout
             );
             return conflict(
-                "probe_timeout",
+                "node.probe_timeout",
                 problem,
                 "lower `node.probe_timeout` or raise `node.protocol_period`",
             );
@@ -305,7 +304,7 @@ impl Settings for NodeSettings {
                 self.rotate_every
             );
             return conflict(
-                "rotate_every",
+                "node.rotate_every",
                 problem,
                 "raise `node.rotate_every` so that neighbors are probed before they are replaced",
             );
@@ -315,7 +314,7 @@ impl Settings for NodeSettings {
             let problem =
                 format!("is \"{}\", which the `{}` sync strategy does not support", self.peers, self.sync);
             return conflict(
-                "peers",
+                "node.peers",
                 problem,
                 "remove `node.peers`, or set `node.sync` to `full`, `digest`, `merkle` or `iblt`",
             );
@@ -324,7 +323,7 @@ impl Settings for NodeSettings {
         if is_sticky && self.fanout > self.neighbors {
             let problem = format!("is {}, but each node has only {} neighbors", self.fanout, self.neighbors);
             return conflict(
-                "fanout",
+                "node.fanout",
                 problem,
                 "raise `node.neighbors`, or set `node.peers=uniform` if the sync strategy supports it",
             );
@@ -333,7 +332,7 @@ impl Settings for NodeSettings {
         if !self.neighbors.is_multiple_of(2) {
             let problem = format!("is {}, but must be even", self.neighbors);
             return conflict(
-                "neighbors",
+                "node.neighbors",
                 problem,
                 "use a multiple of 2, because each overlay ring contributes two neighbors",
             );

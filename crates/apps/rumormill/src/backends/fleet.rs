@@ -3,16 +3,15 @@
 mod host_list;
 
 use std::{
-    fs, io,
     path::{Path, PathBuf},
     time::Duration,
 };
 
-use anyhow::{Context, ensure};
 use clap::{ArgAction, Args, ValueEnum};
 use rumormill_fleet::{Fleet, HostOptions, Interface, Launcher, PodTemplate, Pods};
-use rumormill_harness::Error;
 use rumormill_local::PortRange;
+use rumormill_protocol::Error;
+use rumormill_sweep::files::read_text;
 
 use crate::{
     options::values,
@@ -28,8 +27,6 @@ const FLEET_HEADING: &str = "Multi-host";
 /// The maximum number of agents in a run.
 const AGENTS_MAX: usize = 1_024;
 
-/// Maximum size of a hosts file or pod template.
-const FILE_BYTES_MAX: u64 = 1 << 20;
 const DEFAULT_WAIT: Duration = Duration::from_secs(600);
 /// Maximum length of the scenario name within a pod name, which Kubernetes limits to 63 characters.
 const LABEL_CHARS_MAX: usize = 30;
@@ -229,20 +226,17 @@ impl FleetOptions {
     }
 }
 
-fn port_range(text: &str) -> anyhow::Result<PortRange> {
+fn port_range(text: &str) -> Result<PortRange, &'static str> {
     const HINT: &str = "expected an ascending range of ports from 1 to 65535, such as `40000-50000`";
-    let (first, last) = text.split_once(['-', ':']).context(HINT)?;
-    let range = PortRange {
-        first: first.trim().parse().ok().context(HINT)?,
-        last: last.trim().parse().ok().context(HINT)?,
-    };
-    ensure!((1..=range.last).contains(&range.first), HINT);
-    Ok(range)
+    let (first, last) = text.split_once(['-', ':']).ok_or(HINT)?;
+    let range =
+        PortRange { first: first.trim().parse().or(Err(HINT))?, last: last.trim().parse().or(Err(HINT))? };
+    (1..=range.last).contains(&range.first).then_some(range).ok_or(HINT)
 }
 
 fn pod_template(file: &Path) -> Result<PodTemplate, Error> {
-    let template = read(file).context("failed to read the file").and_then(|text| text.parse());
-    template.map_err(|why| Error::input(format!("--pod-template {}: {why:#}", file.display())))
+    let template = read_text(file).and_then(|text| text.parse());
+    template.map_err(|why| why.context(format!("--pod-template {}", file.display())))
 }
 
 /// Converts a scenario name to the lowercase letters, digits and dashes allowed in a pod name.
@@ -254,24 +248,19 @@ fn label(name: &str) -> String {
 /// Parses `--hosts`, which is a comma-separated list or `@FILE`.
 fn hosts(text: &str) -> Result<Vec<String>, Error> {
     let list = match text.strip_prefix('@') {
-        Some(file) => read(Path::new(file)).map_err(|why| {
-            Error::input(format!("failed to read the hosts file `{file}`: {why}"))
+        Some(file) => read_text(Path::new(file)).map_err(|why| {
+            why.context(format!("--hosts @{file}"))
                 .hint("`--hosts @FILE` expects a file with one host per line")
         })?,
         None => text.to_owned(),
     };
-    host_list::parse(&list, AGENTS_MAX).map_err(Error::input)
-}
-
-fn read(file: &Path) -> io::Result<String> {
-    if fs::metadata(file)?.len() > FILE_BYTES_MAX {
-        return Err(io::Error::other(format!("the file is larger than {FILE_BYTES_MAX} bytes")));
-    }
-    fs::read_to_string(file)
+    host_list::parse(&list, AGENTS_MAX)
 }
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
 
     #[test]

@@ -1,7 +1,7 @@
 //! Stub of the `programs` backend for builds that don't include it, such as on macOS.
 
-use rumormill_harness::{Error, Variant};
-use rumormill_protocol::ExternalDeclaration;
+use rumormill_harness::Variant;
+use rumormill_protocol::{Error, ExternalDeclaration};
 use rumormill_scenario::Scenario;
 
 pub(crate) const fn serve_as_init() -> bool {

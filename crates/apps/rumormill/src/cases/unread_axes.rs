@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use rumormill_harness::{Error, Registry, Variant};
+use rumormill_harness::{Registry, Variant};
 use rumormill_node::SyncStrategy;
-use rumormill_protocol::text::list;
+use rumormill_protocol::{Error, text::list};
 use rumormill_results::format::distinct;
 use rumormill_scenario::is_used;
 

@@ -9,7 +9,8 @@ use std::{
 
 use clap::Args;
 use rumormill_fleet::{AgentOptions, LocalNodeHost};
-use rumormill_harness::{Error, OUTAGE_MAX, Registry};
+use rumormill_harness::{OUTAGE_MAX, Registry};
+use rumormill_protocol::Error;
 use rumormill_sweep::files::failed;
 
 use crate::{backends::fleet::VERSION, exit_code::SUCCESS, options::values};
@@ -37,7 +38,7 @@ pub(crate) fn run(args: &AgentArgs, registry: &Registry) -> Result<u8, Error> {
 
     match rumormill_fleet::serve(&options, &mut LocalNodeHost::new(registry), input, output) {
         Ok(()) => Ok(SUCCESS),
-        Err(error) => Err(Error::Failed(error.to_string())),
+        Err(error) => Err(error),
     }
 }
 

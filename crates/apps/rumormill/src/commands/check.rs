@@ -4,7 +4,8 @@
 mod library;
 
 use clap::{ArgGroup, Args};
-use rumormill_harness::{Error, Registry};
+use rumormill_harness::Registry;
+use rumormill_protocol::Error;
 
 use crate::{backends::programs, exit_code::SUCCESS};
 

@@ -1,7 +1,8 @@
 //! `rumormill compare`: `run` with a default `--sync` axis.
 
-use rumormill_harness::{Error, Registry};
+use rumormill_harness::Registry;
 use rumormill_node::SyncStrategy;
+use rumormill_protocol::Error;
 use rumormill_results::format::distinct;
 use rumormill_scenario::{RUMORMILL, ScenarioBuilder};
 

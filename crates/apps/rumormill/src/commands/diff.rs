@@ -7,8 +7,8 @@ use rumormill_diff::{
     ComparedPoint, Comparison, Conclusion, Criteria, Failures, InvalidResults, LoadComparison,
     SettingDifferences, Sides, split_by_setting,
 };
-use rumormill_harness::{Error, Registry};
-use rumormill_protocol::{parse_fraction, split_hints};
+use rumormill_harness::Registry;
+use rumormill_protocol::{Error, parse_fraction};
 use rumormill_report::{
     Detail, Export, Layout,
     export::{self, markdown},
@@ -153,7 +153,7 @@ fn compare_runs(args: &DiffArgs, min_effect: Option<f64>, registry: &Registry) -
     let old = points(&saved[0], &criteria, has_histograms);
     let compared = if let Some(settings) = &args.across {
         let sides = split_by_setting(&old, settings)
-            .map_err(|problem| Error::input(format!("--across {settings}: {problem}")))?;
+            .map_err(|error| error.context(format!("--across {settings}")))?;
         Comparison::of_settings(&sides, &criteria, registry.protocols())
     } else {
         Comparison::of_results(
@@ -171,7 +171,7 @@ fn compare_runs(args: &DiffArgs, min_effect: Option<f64>, registry: &Registry) -
         let rows = comparison.sides.new.iter().flat_map(|compared_point| {
             compared_point.variant_names().map(|name| (&compared_point.point, name))
         });
-        check_selector(threshold, threshold.selector(), rows).map_err(Error::input)?;
+        check_selector(threshold, threshold.selector(), rows)?;
 
         let metric = threshold.metric();
         let mut runs = comparison.sides.old.iter().chain(&comparison.sides.new).flat_map(|point| &point.runs);
@@ -187,8 +187,9 @@ fn compare_runs(args: &DiffArgs, min_effect: Option<f64>, registry: &Registry) -
         Some(_) => save(args, &report, &layout)?,
         None if args.json || args.markdown => String::new(),
         // Saving is optional here, so that `diff` also works in a read-only directory.
-        None => save(args, &report, &layout)
-            .unwrap_or_else(|error| format!("(no report: {})", split_hints(&error.to_string()).0)),
+        None => {
+            save(args, &report, &layout).unwrap_or_else(|error| format!("(no report: {})", error.message))
+        }
     };
 
     if args.json {
@@ -276,7 +277,7 @@ fn compare_load_tests(args: &DiffArgs, min_effect: Option<f64>, registry: &Regis
                 .hint("try 'sustained >= -10%' or 'convergence-limit <= +50%'"));
         }
         let rows = new.load.iter().map(|test| (&test.point, test.variant.as_str()));
-        check_selector(threshold, threshold.selector(), rows).map_err(Error::input)?;
+        check_selector(threshold, threshold.selector(), rows)?;
     }
 
     let comparison = match LoadComparison::new(&old, &new, min_effect, &thresholds, registry.protocols()) {
@@ -357,7 +358,7 @@ fn parse_only(names: &[String]) -> Result<Vec<Metric>, Error> {
 
 /// Reads one side of the comparison.
 fn read_runs(side: &str, path: &Path) -> Result<SavedRuns, Error> {
-    results::read_runs(path).map_err(|problem| Error::input(format!("failed to load {side}: {problem}")))
+    results::read_runs(path).map_err(|error| error.context(format!("failed to load {side}")))
 }
 
 fn read_load_test(path: &Path) -> Result<Summary, Error> {

@@ -7,8 +7,8 @@ use clap::{
     builder::{PossibleValuesParser, TypedValueParser},
 };
 use rumormill_epidemic::{CallSchedule, Epidemic, Prediction, Spread, StopRule, Theory, Trajectory};
-use rumormill_harness::{Error, cores, pool};
-use rumormill_protocol::{Unit, units};
+use rumormill_harness::{cores, pool};
+use rumormill_protocol::{Error, Unit, units};
 use rumormill_report::{Table, terminal};
 use serde_json::json;
 use strum::{ParseError, VariantNames};
@@ -108,25 +108,25 @@ impl EpidemicArgs {
     fn epidemic(&self, nodes: usize) -> Result<Epidemic, Error> {
         let Self { fanout, spread, calls, stop, k, .. } = *self;
         let problem = if fanout >= nodes {
-            format!(
-                "`--fanout` is {fanout}, but with `--nodes {nodes}` each node has only {} peers\n\
-                 hint: use more nodes than the fanout",
+            Error::input(format!(
+                "`--fanout` is {fanout}, but with `--nodes {nodes}` each node has only {} peers",
                 nodes - 1
-            )
+            ))
+            .hint("use more nodes than the fanout")
         } else if nodes as u64 * fanout as u64 > CALLS_MAX {
-            format!(
-                "`--fanout {fanout}` with {nodes} nodes exceeds the maximum of {} calls per round\n\
-                 hint: lower `--fanout` or `--nodes`",
+            Error::input(format!(
+                "`--fanout {fanout}` with {nodes} nodes exceeds the maximum of {} calls per round",
                 units::count(CALLS_MAX)
-            )
+            ))
+            .hint("lower `--fanout` or `--nodes`")
         } else if stop == StopRule::Never && k.is_some() {
-            "`-k` has no effect if nodes never stop\nhint: add a rule such as `--stop feedback-counter`"
-                .to_owned()
+            Error::input("`-k` has no effect if nodes never stop")
+                .hint("add a rule such as `--stop feedback-counter`")
         } else {
             let k = k.unwrap_or(1) as u32;
             return Ok(Epidemic { nodes: nodes as u32, spread, fanout: fanout as u32, calls, stop, k });
         };
-        Err(Error::input(problem))
+        Err(problem)
     }
 
     /// Runs the repetitions on all cores. They are summed in order, so the result doesn't depend on the timing.

@@ -3,9 +3,9 @@
 use std::{path::Path, time::Duration};
 
 use clap::Args;
-use rumormill_harness::{Error, Progress, Registry};
+use rumormill_harness::{Progress, Registry};
 use rumormill_hunt::{Finding, Hunt, HuntReport, Invariant, Outcome, SearchEvent, fault_kinds};
-use rumormill_protocol::LIBRARY;
+use rumormill_protocol::{Error, LIBRARY};
 use rumormill_report::{Detail, HTML, Layout, html};
 use rumormill_results::{Report, Run, metric};
 use rumormill_scenario::{FaultKind, ScenarioBuilder};

@@ -3,7 +3,7 @@
 mod metrics;
 
 use clap::Args;
-use rumormill_harness::Error;
+use rumormill_protocol::Error;
 use rumormill_results::{Metric, RESULT_SCHEMA};
 use rumormill_scenario::{Protocols, RUMORMILL, ScenarioKey, json_schema, keys, search};
 

@@ -1,12 +1,12 @@
 //! `rumormill load`: finds the highest write rate that a cluster sustains.
 
 use clap::{Arg, Args};
-use rumormill_harness::{Error, Registry, Resources, Variant, comparison};
+use rumormill_harness::{Registry, Resources, Variant, comparison};
 use rumormill_load::{LoadTest, STATE_KEYS, with_defaults};
 use rumormill_node::SyncStrategy;
-use rumormill_protocol::{ParseNumberError, parse_number};
+use rumormill_protocol::{Error, ParseNumberError, parse_number};
 use rumormill_results::Summary;
-use rumormill_scenario::{Matrix, RUMORMILL, ScenarioBuilder, ScenarioError, Trace};
+use rumormill_scenario::{Matrix, RUMORMILL, ScenarioBuilder, Trace};
 use rumormill_sweep::{Destination, counted};
 
 use crate::{
@@ -150,7 +150,7 @@ pub(crate) fn run(args: &LoadArgs, registry: &Registry) -> Result<u8, Error> {
 }
 
 /// Runs our node with the broadcast tree, unless the user or a node preset chose a strategy.
-fn default_to_tree(builder: &mut ScenarioBuilder) -> Result<(), ScenarioError> {
+fn default_to_tree(builder: &mut ScenarioBuilder) -> Result<(), Error> {
     let protocol = builder.get("protocol").and_then(|name| name.as_str()).unwrap_or(RUMORMILL);
     let is_ours = protocol == RUMORMILL || protocol == programs::protocol("rumormill-node");
     let mut strategies = builder.capabilities().into_iter().filter_map(|(_, node)| node.sync);

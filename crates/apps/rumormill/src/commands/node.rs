@@ -6,7 +6,8 @@ mod http;
 use std::{net::SocketAddr, path::PathBuf, sync::Arc};
 
 use clap::Args;
-use rumormill_harness::{Error, Registry};
+use rumormill_harness::Registry;
+use rumormill_protocol::{Error, ErrorKind};
 use rumormill_standalone::{self as standalone, Node, NodeSettings, Options, SyncStrategy};
 use rumormill_sweep::files::failed;
 use tokio::{net::TcpListener, runtime, select, sync::Notify};
@@ -120,7 +121,7 @@ fn settings(args: &NodeArgs, registry: &Registry) -> Result<NodeSettings, Error>
 async fn serve(options: Options, http: Option<SocketAddr>, stop: &Notify) -> Result<(), Error> {
     // Bind first, so that a taken port doesn't look like a crash to the cluster.
     let listener = http.map(listen).transpose()?;
-    let node = Node::start(options).await.map_err(|error| Error::input(with_hint(&error)))?;
+    let node = Node::start(options).await.map_err(|error| with_hint(&error).with_kind(ErrorKind::Input))?;
     if let Some(listener) = listener {
         tracing::info!(address = listener.local_addr().ok().map(tracing::field::display), "serving HTTP");
         tokio::spawn(connections::serve(listener, http::routes(node.clone())));
@@ -133,7 +134,7 @@ async fn serve(options: Options, http: Option<SocketAddr>, stop: &Notify) -> Res
             node.leave().await
         }
     };
-    outcome.map_err(|error| Error::Failed(with_hint(&error)))
+    outcome.map_err(|error| with_hint(&error))
 }
 
 fn listen(address: SocketAddr) -> Result<TcpListener, Error> {
@@ -147,7 +148,7 @@ fn listen(address: SocketAddr) -> Result<TcpListener, Error> {
     bound.map_err(|error| Error::input(format!("failed to listen on {address}: {error}")))
 }
 
-fn with_hint(error: &standalone::Error) -> String {
+fn with_hint(error: &standalone::Error) -> Error {
     use standalone::Error::*;
 
     let hint = match error {
@@ -165,7 +166,7 @@ fn with_hint(error: &standalone::Error) -> String {
         Superseded(_) | GenerationReused(_) | DuplicateId(_) => {
             "if no other node has this `--id`, delete the data directory and restart with `--join`"
         }
-        _ => return error.to_string(),
+        _ => return Error::failed(error.to_string()),
     };
-    format!("{error}\nhint: {hint}")
+    Error::failed(error.to_string()).hint(hint)
 }

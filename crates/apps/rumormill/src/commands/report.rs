@@ -4,9 +4,8 @@ mod list;
 
 use std::path::{Path, PathBuf};
 
-use anyhow::Context;
 use clap::Args;
-use rumormill_harness::Error;
+use rumormill_protocol::Error;
 use rumormill_report::{
     Detail, Export, HTML, Layout, MAIN_HISTOGRAMS, chart::Plot, is_export, summary_files,
 };
@@ -80,9 +79,9 @@ pub(crate) struct ReportArgs {
     pub(crate) y: Option<String>,
 }
 
-fn distribution(name: &str) -> anyhow::Result<Metric> {
+fn distribution(name: &str) -> Result<Metric, Error> {
     let known = MAIN_HISTOGRAMS.into_iter().find(|metric| metric.base_name == name);
-    known.context("possible values: bandwidth, convergence, detection")
+    known.ok_or_else(|| Error::input("possible values: bandwidth, convergence, detection"))
 }
 
 /// Prints or plots a result. The exit code doesn't depend on the result's status.
@@ -127,7 +126,9 @@ fn print(report: &Report, directory: &Path, detail: Detail) -> Result<(), Error>
 fn restore(directory: &Path, files: Vec<Export>) -> Result<(), Error> {
     let mut outdated = Vec::new();
     for file in files {
-        match confined::read_if_present(directory, &file.name).map_err(Error::input)? {
+        match confined::read_if_present(directory, &file.name)
+            .map_err(|error| Error::input(error.to_string()))?
+        {
             Some(saved) if saved == file.content => {}
             Some(saved) if !is_export(&file.name, &saved) => {
                 let path = directory.join(&file.name);
@@ -143,7 +144,7 @@ fn restore(directory: &Path, files: Vec<Export>) -> Result<(), Error> {
 
     // The summary is still worth printing if the directory is read-only.
     if let Err(error) = RunDirectory::existing(directory).write_all(outdated) {
-        output::print_warning(&error.to_string());
+        output::print_ignored_error(&error);
     }
     Ok(())
 }
@@ -178,25 +179,25 @@ fn plot(report: &Report, file: &Path, args: &ReportArgs) -> Result<(), Error> {
 
     let why = match args.chart {
         Some(_) if !report.summary.shows_histograms() => {
-            "`--chart` doesn't support large sweeps\nhint: pass a single run's directory, or use `--metric`"
+            Error::input("`--chart` doesn't support large sweeps")
+                .hint("pass a single run's directory, or use `--metric`")
         }
-        Some(_) => {
-            "that histogram has no samples\nhint: convergence needs writes, and detection needs a crash"
-        }
-        None if args.x.is_some() => {
-            "`--x` and `--y` need two valid rows with both metrics\nhint: plot a comparison or a sweep"
-        }
+        Some(_) => Error::input("that histogram has no samples")
+            .hint("convergence needs writes, and detection needs a crash"),
+        None if args.x.is_some() => Error::input("`--x` and `--y` need two valid rows with both metrics")
+            .hint("plot a comparison or a sweep"),
         None if !args.metric.is_empty() => {
-            "`--metric` needs two valid rows with a positive value\nhint: remove `--metric`, or use `--chart`"
+            Error::input("`--metric` needs two valid rows with a positive value")
+                .hint("remove `--metric`, or use `--chart`")
         }
-        None => "the result has neither histograms nor two valid rows with a positive value",
+        None => Error::input("the result has neither histograms nor two valid rows with a positive value"),
     };
     save(file, plot.draw(report), why)
 }
 
 /// Saves the chart and prints its path, or fails with `why` if there is no chart.
-fn save(file: &Path, drawn: Option<String>, why: &str) -> Result<(), Error> {
-    let drawn = drawn.ok_or_else(|| Error::input(format!("nothing to plot: {why}")))?;
+fn save(file: &Path, drawn: Option<String>, why: Error) -> Result<(), Error> {
+    let drawn = drawn.ok_or_else(|| why.context("nothing to plot"))?;
     save_chart(file, &drawn)?;
     output::print(&format!("Saved {}\n", file.display()))
 }

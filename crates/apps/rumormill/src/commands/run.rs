@@ -1,7 +1,8 @@
 //! `rumormill run`: measures one scenario.
 
 use clap::Args;
-use rumormill_harness::{Error, Registry};
+use rumormill_harness::Registry;
+use rumormill_protocol::Error;
 
 use super::presets;
 use crate::{cases::CaseOptions, exit_code::SUCCESS, sweep, terminal::output};
@@ -61,6 +62,7 @@ pub(crate) fn run(args: RunArgs, registry: &Registry) -> Result<u8, Error> {
 #[cfg(test)]
 mod tests {
     use rumormill_harness::Variant;
+    use rumormill_protocol::ErrorKind;
     use rumormill_scenario::{Clock, ScenarioBuilder};
 
     use super::*;
@@ -81,7 +83,7 @@ mod tests {
         assert_eq!(variant(&full).expect("it fits").scenario.clock(), Some(Clock::Stepped));
         let rejected = variant(&format!("{full} --clock real")).err();
         assert!(
-            matches!(&rejected, Some(Error::Input { hints, .. }) if hints[0].contains("--force")),
+            matches!(&rejected, Some(Error { kind: ErrorKind::Input, hints, .. }) if hints[0].contains("--force")),
             "{rejected:?}"
         );
         assert!(variant(&format!("{full} --clock real --force")).is_ok());

@@ -8,7 +8,7 @@ use clap::{
 };
 use rumormill_harness::Registry;
 use rumormill_node::SyncStrategy;
-use rumormill_protocol::text::list;
+use rumormill_protocol::{Error, text::list};
 use rumormill_scenario::{keys, presets};
 
 /// Commands that users are likely to guess, and their equivalents.
@@ -48,13 +48,13 @@ const OPTION_SYNONYMS: [(&str, &str); 19] = [
     ("iterations", "repetitions"),
 ];
 
-/// Formats a parse error in the command line `line` as a message followed by hints.
+/// Explains a parse error in the command line `line`.
 pub(super) fn explain(
     error: &clap::Error,
     line: &[OsString],
     parser: &Command,
     registry: &Registry,
-) -> String {
+) -> Error {
     let problem = problem(error);
     let mut hints = similar_names(error);
     let command = line.iter().skip(1).find_map(|word| parser.find_subcommand(word));
@@ -66,23 +66,20 @@ pub(super) fn explain(
         (ErrorKind::InvalidSubcommand, _) => {
             let word = context(ContextKind::InvalidSubcommand);
             if let Some(arguments) = suggest_command(&word) {
-                return format!("{problem}\nhint: use `rumormill {arguments}`");
+                return Error::input(problem).hint(format!("use `rumormill {arguments}`"));
             }
         }
         (ErrorKind::UnknownArgument | ErrorKind::MissingRequiredArgument, Some(command))
             if command.get_name() == "check" =>
         {
-            return format!(
-                "{problem}\nhint: `check` tests a `--program RECIPE.toml` or a `--library COMMAND`\n\
-                 hint: to validate and size a scenario, use `run --dry-run`"
-            );
+            return Error::input(problem)
+                .hint("`check` tests a `--program RECIPE.toml` or a `--library COMMAND`")
+                .hint("to validate and size a scenario, use `run --dry-run`");
         }
         (ErrorKind::UnknownArgument, None) => {
             let option = context(ContextKind::InvalidArg);
-            return format!(
-                "missing command before `{option}`\n\
-                 hint: start with a command such as `run` or `compare`; `rumormill --help` lists them all"
-            );
+            return Error::input(format!("missing command before `{option}`"))
+                .hint("start with a command such as `run` or `compare`; `rumormill --help` lists them all");
         }
         (ErrorKind::UnknownArgument, Some(command)) => {
             let word = context(ContextKind::InvalidArg);
@@ -108,7 +105,11 @@ pub(super) fn explain(
         (ErrorKind::ArgumentConflict, _) => hints.push("remove one of them".to_owned()),
         // Our value parsers describe what they expect.
         (ErrorKind::ValueValidation, _) => {
-            hints.extend(std::error::Error::source(error).map(ToString::to_string));
+            let source = std::error::Error::source(error);
+            match source.and_then(|source| source.downcast_ref::<Error>()) {
+                Some(own) => hints.extend([&own.message].into_iter().chain(&own.hints).cloned()),
+                None => hints.extend(source.map(ToString::to_string)),
+            }
         }
         (ErrorKind::MissingRequiredArgument, _) => {
             hints.extend(suggest_missing(&context(ContextKind::InvalidArg)).map(str::to_owned));
@@ -127,7 +128,7 @@ pub(super) fn explain(
         });
     }
 
-    format!("{problem}\nhint: {}", hints.join("\nhint: "))
+    Error::input(problem).with_hints(hints)
 }
 
 /// Explains what to pass for a missing argument.
@@ -135,8 +136,8 @@ fn suggest_missing(argument: &str) -> Option<&'static str> {
     match argument {
         "<NEW>" => Some("pass a second result directory, or compare within one using `--across KEY=A,B`"),
         "--plot <FILE>" => Some(
-            "name a file to save the chart to, as in `--plot chart.svg`\n\
-             hint: to print the numbers instead, use `--all-metrics`",
+            "name a file to save the chart to, as in `--plot chart.svg`, or print the numbers with \
+             `--all-metrics`",
         ),
         "--out <DIR>" => Some("name the directory of the earlier result, as in `--out runs/NAME`"),
         _ => None,
@@ -220,8 +221,7 @@ fn suggest_option(word: &str, command: &Command, parser: &Command, registry: &Re
     let is_fault = rumormill_hunt::fault_kinds().iter().any(|kind| kind.name() == name);
     if is_fault && !is_network_key && has_option(command, "set") {
         return Some(format!(
-            "use `--set 'fault=[{{at = \"5s\", kind = \"{name}\", nodes = 3}}]'`\n\
-             hint: see `rumormill keys fault` for details"
+            "use `--set 'fault=[{{at = \"5s\", kind = \"{name}\", nodes = 3}}]'` (see `rumormill keys fault`)"
         ));
     }
 

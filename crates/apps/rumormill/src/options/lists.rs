@@ -1,6 +1,6 @@
 //! Parses the comma-separated option values that define a parameter sweep.
 
-use rumormill_harness::Error;
+use rumormill_protocol::Error;
 use rumormill_scenario::ScenarioBuilder;
 
 /// Splits a value at commas outside of brackets, braces and quotes. Multiline values are never split.
@@ -39,7 +39,7 @@ pub(super) fn set(
     }
 
     builder.set_axis(key, items).map_err(|error| {
-        let error = Error::scenario(option, error);
+        let error = error.context(option);
         let number = items.concat();
         if number.parse::<u64>().is_ok() && items[1..].iter().all(|group| group.len() == 3) {
             return error

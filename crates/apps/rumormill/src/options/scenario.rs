@@ -7,10 +7,10 @@ use std::{
 
 use clap::Args;
 use humantime::format_duration;
-use rumormill_harness::{Error, Registry};
+use rumormill_harness::Registry;
 use rumormill_input::{read_trace, read_values};
 use rumormill_node::SyncStrategy;
-use rumormill_protocol::parse_bytes_per_second;
+use rumormill_protocol::{Error, parse_bytes_per_second};
 use rumormill_scenario::{DeclaredProtocol, RUMORMILL, ScenarioBuilder, TraceWindow, presets};
 use rumormill_sweep::files::{read_scenario, read_text, read_text_inside, result::SCENARIO};
 
@@ -184,9 +184,9 @@ impl ScenarioOptions {
 
         if let Some(path) = &self.trace {
             let option = format!("--trace {}", path.display());
-            let trace = read_trace(path, self.trace_window(builder))
-                .map_err(|error| Error::input(format!("{option}: {error}")))?;
-            builder.set_trace(trace).map_err(|error| Error::scenario(option, error))?;
+            let trace =
+                read_trace(path, self.trace_window(builder)).map_err(|error| error.context(&option))?;
+            builder.set_trace(trace).map_err(|error| error.context(option))?;
         }
 
         set_if_given(builder, "--workload", "workload.name", self.workload.as_deref())?;
@@ -290,8 +290,8 @@ impl ScenarioOptions {
         }
 
         let option = format!("--values {}", path.display());
-        let file = read_values(path).map_err(|error| Error::input(format!("{option}: {error}")))?;
-        builder.set_values(file).map_err(|error| Error::scenario(option, error))
+        let file = read_values(path).map_err(|error| error.context(&option))?;
+        builder.set_values(file).map_err(|error| error.context(option))
     }
 
     fn named_options(&self) -> [NamedOption; 16] {
@@ -392,13 +392,12 @@ fn apply_file(builder: &mut ScenarioBuilder, path: &Path) -> Result<(), Error> {
     }
 
     let directory = path.parent().unwrap_or(Path::new(""));
-    let text = read_scenario(path).map_err(|problem| {
-        Error::input(format!("{name}: {problem}")).hint(hint_for_unreadable_file(path, builder))
-    })?;
+    let text = read_scenario(path)
+        .map_err(|problem| problem.context(&name).hint(hint_for_unreadable_file(path, builder)))?;
 
     // The scenario may be untrusted, so it can only refer to files inside its own directory.
     builder.set_file_reader(directory, read_text_inside);
-    let applied = builder.overlay(&text).map_err(|error| Error::scenario(name, error));
+    let applied = builder.overlay(&text).map_err(|error| error.context(name));
     // Paths in options are relative to the working directory.
     builder.set_file_reader(Path::new(""), |_, name| read_text(Path::new(name)));
     applied
@@ -475,7 +474,7 @@ pub(super) fn set_value_or_list(
 /// Applies a setting such as `seed=3`. Errors are prefixed with `option`, the argument as the user typed it.
 pub(crate) fn set(builder: &mut ScenarioBuilder, option: &str, setting: &str) -> Result<(), Error> {
     tracing::debug!(option, setting, "setting a scenario key");
-    builder.set(setting).map_err(|error| Error::scenario(option, error))
+    builder.set(setting).map_err(|error| error.context(option))
 }
 
 /// Sets `key` to the option's value, if the option was passed.

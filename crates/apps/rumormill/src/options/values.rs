@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use rumormill_node::SyncStrategy;
-use rumormill_protocol::{parse_count, parse_duration, units};
+use rumormill_protocol::{Error, parse_count, parse_duration, units};
 
 /// A malformed option value. The message is shown as a hint.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
@@ -47,13 +47,11 @@ pub(crate) fn port(text: &str) -> Result<u16, ValueError> {
     text.parse().map_err(|_| ValueError::Port)
 }
 
-pub(crate) fn sync_strategy(name: &str) -> anyhow::Result<SyncStrategy> {
+pub(crate) fn sync_strategy(name: &str) -> Result<SyncStrategy, Error> {
     SyncStrategy::named(name).ok_or_else(|| {
         let names: Vec<_> = SyncStrategy::all().map(SyncStrategy::name).collect();
-        anyhow::anyhow!(
-            "possible values: {}\nhint: to compare protocols, use `compare --protocol`",
-            names.join(", ")
-        )
+        Error::input(format!("possible values: {}", names.join(", ")))
+            .hint("to compare protocols, use `compare --protocol`")
     })
 }
 

@@ -11,7 +11,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rumormill_harness::{ClusterError, Error, Interrupted, ignores_hangups};
+use rumormill_harness::{Interrupted, ignores_hangups};
+use rumormill_protocol::Error;
 use tokio::{runtime, signal};
 
 use super::{bar, output};
@@ -65,7 +66,7 @@ pub(crate) fn flag() -> Interrupted {
 
 /// Returns an error if the user asked this process to stop.
 pub(crate) fn check() -> Result<(), Error> {
-    if is_requested() { Err(Error::Interrupted) } else { Ok(()) }
+    if is_requested() { Err(Error::interrupted()) } else { Ok(()) }
 }
 
 /// Whether a signal ends the process immediately, if the first one came at `first_at`.
@@ -76,8 +77,8 @@ fn ends_process(first_at: Instant, now: Instant) -> bool {
 /// Spawns a thread that calls `handle` for each termination signal.
 pub(crate) fn on_signal(handle: impl FnMut() + Send + 'static) -> Result<(), Error> {
     start(handle).map_err(|error| match error.kind() {
-        io::ErrorKind::WouldBlock => ClusterError::NoThread(error).into(),
-        _ => Error::Failed(format!("failed to install signal handlers: {error}")),
+        io::ErrorKind::WouldBlock => Error::no_thread(error),
+        _ => Error::failed(format!("failed to install signal handlers: {error}")),
     })
 }
 

@@ -8,7 +8,7 @@ use std::{
     sync::OnceLock,
 };
 
-use rumormill_protocol::printable;
+use rumormill_protocol::{Error, printable};
 use tracing_subscriber::{filter::Targets, fmt, layer::SubscriberExt};
 
 use super::output;
@@ -35,10 +35,10 @@ pub(crate) fn start(filter: &str) {
 
     // `RUST_LOG` may be meant for another program, so this isn't fatal.
     let Ok(targets) = filter.parse::<Targets>() else {
-        return output::print_warning(&format!(
-            "ignoring invalid `RUST_LOG` value `{filter}`\n\
-             hint: expected a filter such as `debug` or `rumormill_fleet=debug`"
-        ));
+        return output::print_ignored_error(
+            &Error::input(format!("ignoring invalid `RUST_LOG` value `{filter}`"))
+                .hint("expected a filter such as `debug` or `rumormill_fleet=debug`"),
+        );
     };
 
     FILTER.get_or_init(|| filter.to_owned());

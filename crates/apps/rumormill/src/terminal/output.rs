@@ -5,8 +5,7 @@
 use std::io::{self, ErrorKind, Write};
 
 use console::{StyledObject, Term, style};
-use rumormill_harness::Error;
-use rumormill_protocol::{HINT_SEPARATOR, printable, printable_lines, text};
+use rumormill_protocol::{Error, printable, printable_lines, text};
 use rumormill_report::{Layout, terminal};
 use rumormill_sweep::files::failed;
 
@@ -61,24 +60,28 @@ pub(crate) fn print_json(value: &serde_json::Value) -> Result<(), Error> {
     print(&format!("{value:#}\n"))
 }
 
-/// Prints `error: MESSAGE`, followed by a line for each hint in the message.
-pub(crate) fn print_error(message: &str) {
-    print_diagnostic(style("error:").red(), message);
+/// Prints `error: MESSAGE`, followed by a line for each hint.
+pub(crate) fn print_error(error: &Error) {
+    print_diagnostic(style("error:").red(), &error.message, &error.hints);
 }
 
-/// Like [`print_error`], for a problem that doesn't stop the command.
+/// Like [`print_error`], for an error that doesn't stop the command.
+pub(crate) fn print_ignored_error(error: &Error) {
+    print_diagnostic(style("warning:").yellow(), &error.message, &error.hints);
+}
+
 pub(crate) fn print_warning(message: &str) {
-    print_diagnostic(style("warning:").yellow(), message);
+    print_diagnostic(style("warning:").yellow(), message, &[]);
 }
 
 /// Like [`print_error`], for status messages and output relayed from agents or programs.
 pub(crate) fn print_note(message: &str) {
-    print_diagnostic(style("note:").green(), message);
+    print_diagnostic(style("note:").green(), message, &[]);
 }
 
-fn print_diagnostic(mut label: StyledObject<&str>, message: &str) {
+fn print_diagnostic(mut label: StyledObject<&str>, message: &str, hints: &[String]) {
     let mut text = String::new();
-    for part in message.split(HINT_SEPARATOR) {
+    for part in [message].into_iter().chain(hints.iter().map(String::as_str)) {
         text += &format!("{} {}\n", label.bold().for_stderr(), printable(&part.replace('\n', " ")));
         label = style("hint:").cyan();
     }

@@ -6,10 +6,9 @@ use std::{
     str::FromStr,
 };
 
-use anyhow::{Context, bail};
 use ipnet::IpNet;
 use nix::sys::socket::SockaddrIn6;
-use rumormill_protocol::{IpVersion, text::list};
+use rumormill_protocol::{Error, IpVersion, text::list};
 use serde::{Deserialize, Serialize};
 
 /// Environment variables holding the address of the host that launched this agent. Slurm's comes first
@@ -29,14 +28,16 @@ pub enum Interface {
 }
 
 impl FromStr for Interface {
-    type Err = anyhow::Error;
+    type Err = Error;
 
-    fn from_str(text: &str) -> anyhow::Result<Self> {
+    fn from_str(text: &str) -> Result<Self, Error> {
         if let Ok(subnet) = text.parse() {
             return Ok(Self::Subnet(subnet));
         }
         if text.is_empty() || text.contains(['/', ' ']) || text.parse::<IpAddr>().is_ok() {
-            bail!("expected an interface name such as `eth1` or a subnet such as `10.0.0.0/8`");
+            return Err(Error::failed(
+                "expected an interface name such as `eth1` or a subnet such as `10.0.0.0/8`",
+            ));
         }
         Ok(Self::Name(text.to_owned()))
     }
@@ -53,9 +54,11 @@ impl fmt::Display for Interface {
 
 impl Interface {
     /// Returns this host's first matching address.
-    pub(super) fn address(&self, ip: IpVersion) -> anyhow::Result<IpAddr> {
+    pub(super) fn address(&self, ip: IpVersion) -> Result<IpAddr, Error> {
         let mut others = Vec::new();
-        for interface in nix::ifaddrs::getifaddrs().context("cannot list the network interfaces")? {
+        for interface in nix::ifaddrs::getifaddrs()
+            .map_err(|error| Error::system("cannot list the network interfaces", error))?
+        {
             let Some(address) = interface.address else { continue };
             let v4 = address.as_sockaddr_in().map(|address| IpAddr::V4(address.ip()));
             // A link-local address has no meaning without its interface.
@@ -80,28 +83,23 @@ impl Interface {
         }
 
         let others = if others.is_empty() { "none".to_owned() } else { list(&others) };
-        bail!(
-            "`--interface {self}` matches no {ip} address on this host\n\
-             hint: available interfaces: {others}"
-        )
+        return Err(Error::failed(format!("`--interface {self}` matches no {ip} address on this host"))
+            .hint(format!("available interfaces: {others}")));
     }
 }
 
 /// Returns the address at which other hosts can reach this one: the source address of the route to the
 /// coordinator, or of the default route if the coordinator uses the other IP version.
-pub(super) fn own_address(ip: IpVersion) -> anyhow::Result<IpAddr> {
+pub(super) fn own_address(ip: IpVersion) -> Result<IpAddr, Error> {
     let names = LAUNCH_HOST_VARIABLES.iter().filter_map(|name| env::var(name).ok());
     let others = names.chain(DEFAULT_ROUTE_PROBES.map(str::to_owned));
     let mut others = others.filter_map(|text| text.split(' ').next()?.parse::<IpAddr>().ok());
     let other = others.find(|address| IpVersion::from_address(*address) == ip);
 
     let source_address = other.and_then(|other| source_address_for(other).ok());
-    source_address.with_context(|| {
-        format!(
-            "`network.ip` is {}, but this host has no routable {ip} address\n\
-             hint: change `network.ip`, or select a network with `--interface`",
-            u8::from(ip)
-        )
+    source_address.ok_or_else(|| {
+        Error::input(format!("`network.ip` is {}, but this host has no routable {ip} address", u8::from(ip)))
+            .hint("change `network.ip`, or select a network with `--interface`")
     })
 }
 

@@ -2,10 +2,9 @@
 
 use std::net::SocketAddr;
 
-use anyhow::Context;
 use rumormill_harness::{Cluster, NodeFactory, Registry};
 use rumormill_local::{BoundSockets, HostCapacityCheck, LocalCluster, LocalSpec, NodeAssignment};
-use rumormill_protocol::NodeId;
+use rumormill_protocol::{Error, NodeId};
 use rumormill_scenario::{Protocols, Scenario};
 use tracing::debug;
 
@@ -38,7 +37,7 @@ impl NodeHost for LocalNodeHost<'_> {
         self.registry.protocols()
     }
 
-    fn check(&self, setup: &AgentSetup, scenario: &Scenario) -> anyhow::Result<()> {
+    fn check(&self, setup: &AgentSetup, scenario: &Scenario) -> Result<(), Error> {
         let Some(host) = &setup.host else { return Ok(()) };
         let footprint = self.registry.named(&setup.protocol)?.footprint(scenario);
         Ok(HostCapacityCheck { agents: setup.agents.max(1) as usize, force: host.force }
@@ -50,7 +49,7 @@ impl NodeHost for LocalNodeHost<'_> {
         setup: &AgentSetup,
         scenario: &Scenario,
         sockets: BoundSockets,
-    ) -> anyhow::Result<Vec<SocketAddr>> {
+    ) -> Result<Vec<SocketAddr>, Error> {
         let factory = self.registry.named(&setup.protocol)?;
         let shards = (setup.shards > 0).then_some(setup.shards as usize);
         let addresses = sockets.addresses().to_vec();
@@ -59,9 +58,12 @@ impl NodeHost for LocalNodeHost<'_> {
         Ok(addresses)
     }
 
-    fn launch(&mut self, launch: LaunchParams) -> anyhow::Result<Box<dyn Cluster>> {
+    fn launch(&mut self, launch: LaunchParams) -> Result<Box<dyn Cluster>, Error> {
         let LaunchParams { address_book, authority, first_nodes } = launch;
-        let prepared = self.prepared.take().context("nodes must be prepared before they are launched")?;
+        let prepared = self
+            .prepared
+            .take()
+            .ok_or_else(|| Error::failed("nodes must be prepared before they are launched"))?;
         let Prepared { factory, scenario, shards, first, sockets } = prepared;
         let assignment = NodeAssignment { first, sockets, authority, address_book, first_nodes };
 

@@ -11,10 +11,9 @@ use std::{
     time::{Duration, Instant},
 };
 
-use anyhow::ensure;
 use rumormill_local::SpareSockets;
 use rumormill_net::MAX_PACKET_BYTES;
-use rumormill_protocol::NodeId;
+use rumormill_protocol::{Error, NodeId};
 use serde::{Deserialize, Serialize};
 
 use super::{AgentClock, REPORT_INTERVAL_NS};
@@ -115,9 +114,11 @@ pub(super) fn listeners(sockets: &SpareSockets) -> io::Result<ProbeAddresses> {
 
 impl ProbeThread {
     /// Starts sending hellos to the other agents.
-    pub(super) fn start(sockets: SpareSockets, plan: ProbePlan, clock: AgentClock) -> anyhow::Result<Self> {
+    pub(super) fn start(sockets: SpareSockets, plan: ProbePlan, clock: AgentClock) -> Result<Self, Error> {
         let agents = plan.listeners.len();
-        ensure!(agents > 1 && plan.own_index < agents, "invalid probe plan");
+        if !(agents > 1 && plan.own_index < agents) {
+            return Err(Error::failed("invalid probe plan"));
+        }
 
         let SpareSockets { lowest, highest, inner } = sockets;
         lowest.set_nonblocking(false)?;

@@ -3,14 +3,14 @@
 use std::{
     cmp::Reverse,
     collections::BTreeMap,
+    fmt::Display,
     ops::Range,
     sync::{Arc, mpsc::Sender},
     time::Duration,
 };
 
-use anyhow::{Context, ensure};
 use rumormill_harness::{Action, Cluster, TimedEvent, UsageMeter, UsageSampler};
-use rumormill_protocol::{NodeId, Time, WarmBoot};
+use rumormill_protocol::{Error, NodeId, Time, WarmBoot};
 use rumormill_results::{Histogram, MachineUsage};
 use tracing::{debug, trace};
 
@@ -122,11 +122,13 @@ impl RunningAgent {
         self.clock.now_ns().saturating_add_signed(self.offset_ns())
     }
 
-    pub(super) fn schedule_actions(&mut self, encoding: EncodedActions) -> anyhow::Result<()> {
-        let actions = encoding.read(&self.warm).context("invalid action batch")?;
+    pub(super) fn schedule_actions(&mut self, encoding: EncodedActions) -> Result<(), Error> {
+        let actions = encoding.read(&self.warm).ok_or_else(|| Error::failed("invalid action batch"))?;
         trace!(actions = actions.len(), "received actions");
         for (due_ns, node, action) in actions {
-            ensure!(self.nodes.contains(&node.0), "{node} does not belong to this agent");
+            if !(self.nodes.contains(&node.0)) {
+                return Err(Error::failed(format!("{node} does not belong to this agent")));
+            }
             self.add(due_ns, Task::Act(node, action));
         }
         Ok(())
@@ -146,7 +148,7 @@ impl RunningAgent {
     }
 
     /// Runs all due tasks, then sends a report if one is due.
-    pub(super) fn handle_timeout(&mut self) -> anyhow::Result<()> {
+    pub(super) fn handle_timeout(&mut self) -> Result<(), Error> {
         let now_ns = self.clock.now_ns();
         let schedule_ns = now_ns.saturating_add_signed(self.offset_ns());
         while let Some(entry) = self.schedule.first_entry().filter(|entry| entry.key().0 <= schedule_ns) {
@@ -168,7 +170,7 @@ impl RunningAgent {
         Ok(())
     }
 
-    fn act(&mut self, due_ns: u64, node: NodeId, action: Action) -> anyhow::Result<()> {
+    fn act(&mut self, due_ns: u64, node: NodeId, action: Action) -> Result<(), Error> {
         let late_us = self.schedule_ns().saturating_sub(due_ns) / 1_000;
         if matches!(action, Action::Command(_)) {
             self.commands_late.record_value(late_us);
@@ -178,7 +180,7 @@ impl RunningAgent {
         Ok(self.cluster.act(node, action)?)
     }
 
-    fn respond(&mut self, query: Query) -> anyhow::Result<QueryResponse> {
+    fn respond(&mut self, query: Query) -> Result<QueryResponse, Error> {
         Ok(match query {
             Query::Snapshot => QueryResponse::Snapshot(self.take_snapshot()?),
             Query::ProgressSample => {
@@ -187,7 +189,10 @@ impl RunningAgent {
                     self.recent_usage_at_ns = self.clock.now_ns();
                     self.recent_usage = self.gauge.take_report();
                 }
-                QueryResponse::ProgressSample(snapshot, UsageJson::new(&self.recent_usage)?)
+                QueryResponse::ProgressSample(
+                    snapshot,
+                    UsageJson::new(&self.recent_usage).map_err(encoding_error)?,
+                )
             }
             Query::SentBytes(ip) => QueryResponse::SentBytes(self.cluster.sent_wire_bytes(ip)?),
             Query::BeginUsage => {
@@ -202,7 +207,7 @@ impl RunningAgent {
                 if let Some(meter) = self.usage_meter.take() {
                     self.usage = self.cluster.end_usage(meter.stop());
                 }
-                QueryResponse::EndUsage(UsageJson::new(&self.usage)?)
+                QueryResponse::EndUsage(UsageJson::new(&self.usage).map_err(encoding_error)?)
             }
             Query::BootTimes => {
                 let times = self.cluster.boot_times()?.into_iter();
@@ -223,7 +228,7 @@ impl RunningAgent {
         })
     }
 
-    fn take_snapshot(&mut self) -> anyhow::Result<EncodedSnapshot> {
+    fn take_snapshot(&mut self) -> Result<EncodedSnapshot, Error> {
         let mut snapshot = self.cluster.snapshot()?;
 
         // The coordinator limits the response size, so keep only the longest stalls.
@@ -237,7 +242,7 @@ impl RunningAgent {
     }
 
     /// Sends all pending events. Every task due by `until_ns` must have run.
-    fn report(&mut self, until_ns: u64) -> anyhow::Result<()> {
+    fn report(&mut self, until_ns: u64) -> Result<(), Error> {
         let mut events = Vec::new();
         self.cluster
             .drain_events(&mut |event| events.push(TimedEvent { at: event.at + self.origin, ..event }));
@@ -245,7 +250,7 @@ impl RunningAgent {
 
         let reference =
             std::mem::replace(&mut self.reference, self.probes.as_ref().and_then(ProbeThread::reference));
-        let parts = encode_report(&events, self.uses_batches)?;
+        let parts = encode_report(&events, self.uses_batches).map_err(encoding_error)?;
         for (remaining, events) in (0..parts.len()).rev().zip(parts) {
             self.send(Reply::Report { events, until_ns: (remaining == 0).then_some(until_ns), reference });
         }
@@ -273,4 +278,8 @@ fn origin_ns(cluster: &dyn Cluster, clock: AgentClock) -> u64 {
     }
 
     origin
+}
+
+fn encoding_error(cause: impl Display) -> Error {
+    Error::system("cannot encode a report", cause)
 }

@@ -6,12 +6,12 @@ use std::{
     time::{Duration, Instant},
 };
 
-use anyhow::{Context, ensure};
 use rumormill_harness::{
     DeliveryBatch, contacts, environment, machine_cores, raise_descriptor_limit, warm_boot,
 };
 use rumormill_local::{BoundSockets, SpareSockets};
 use rumormill_net::tls::real::{Authority, ClusterKey};
+use rumormill_protocol::Error;
 use rumormill_results::{Environment, HostEnvironment};
 use rumormill_scenario::{Scenario, ScenarioBuilder};
 use tracing::info;
@@ -84,7 +84,7 @@ impl<'a> AgentServer<'a> {
         }
 
         if let Some(Err(error)) = self.running.as_mut().map(RunningAgent::handle_timeout) {
-            self.fail(&error);
+            self.fail(error);
         }
     }
 
@@ -107,12 +107,12 @@ impl<'a> AgentServer<'a> {
         };
 
         if let Err(error) = handled {
-            self.fail(&error);
+            self.fail(error);
         }
     }
 
-    fn fail(&mut self, error: &anyhow::Error) {
-        self.reply(Reply::Failed(error.to_string()));
+    fn fail(&mut self, error: Error) {
+        self.reply(Reply::Failed(error));
         self.running = None;
     }
 
@@ -121,23 +121,22 @@ impl<'a> AgentServer<'a> {
         let _ = self.replies.send(reply);
     }
 
-    fn add_inputs(&mut self, chunk: &[u8]) -> anyhow::Result<()> {
-        ensure!(
-            self.inputs.len() + chunk.len() <= inputs::BYTES_MAX,
-            "the coordinator's files are too large"
-        );
+    fn add_inputs(&mut self, chunk: &[u8]) -> Result<(), Error> {
+        if !(self.inputs.len() + chunk.len() <= inputs::BYTES_MAX) {
+            return Err(Error::failed("the coordinator's files are too large"));
+        }
         self.inputs.extend(chunk);
         Ok(())
     }
 
-    fn prepare(&mut self, setup: AgentSetup) -> anyhow::Result<Reply> {
+    fn prepare(&mut self, setup: AgentSetup) -> Result<Reply, Error> {
         let mut builder = ScenarioBuilder::new(self.hosting.protocols().clone());
         builder.overlay(&setup.scenario)?;
         inputs::apply(&std::mem::take(&mut self.inputs), &mut builder)?;
         let scenario = builder.finish()?;
 
         if let Err(rejection) = self.hosting.check(&setup, &scenario) {
-            return Ok(Reply::Rejected(rejection.to_string()));
+            return Ok(Reply::Rejected(rejection));
         }
 
         let ip = scenario.network.ip;
@@ -174,17 +173,21 @@ impl<'a> AgentServer<'a> {
         Ok(Reply::Prepared { location: ProcessLocation::current(), environment, addresses, listeners })
     }
 
-    fn probe(&mut self, plan: ProbePlan) -> anyhow::Result<()> {
-        let sockets = self.spare_sockets.take().context("the agent has no probe sockets")?;
+    fn probe(&mut self, plan: ProbePlan) -> Result<(), Error> {
+        let sockets =
+            self.spare_sockets.take().ok_or_else(|| Error::failed("the agent has no probe sockets"))?;
         self.probes = Some(ProbeThread::start(sockets, plan, self.clock)?);
         self.hello_deadline = Some(Instant::now() + HELLO_TIMEOUT);
         Ok(())
     }
 
-    fn launch(&mut self, address_book: Vec<SocketAddr>, authority: &ClusterKey) -> anyhow::Result<()> {
-        let (setup, scenario) =
-            self.assignment.as_ref().context("nodes must be prepared before they are launched")?;
-        let authority = Authority::from_key(authority)?;
+    fn launch(&mut self, address_book: Vec<SocketAddr>, authority: &ClusterKey) -> Result<(), Error> {
+        let (setup, scenario) = self
+            .assignment
+            .as_ref()
+            .ok_or_else(|| Error::failed("nodes must be prepared before they are launched"))?;
+        let authority =
+            Authority::from_key(authority).map_err(|error| Error::system("invalid cluster key", error))?;
         let warm = Arc::new(warm_boot(scenario, &contacts(address_book.iter().copied())));
 
         let first_nodes = self.probes.as_ref().map(ProbeThread::first_nodes);
@@ -207,8 +210,8 @@ impl<'a> AgentServer<'a> {
         Ok(())
     }
 
-    fn running_mut(&mut self) -> anyhow::Result<&mut RunningAgent> {
-        self.running.as_mut().context("the nodes are not running")
+    fn running_mut(&mut self) -> Result<&mut RunningAgent, Error> {
+        self.running.as_mut().ok_or_else(|| Error::failed("the nodes are not running"))
     }
 }
 

@@ -11,8 +11,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rumormill_harness::{ClusterError, OUTAGE_MAX};
-use thiserror::Error;
+use rumormill_harness::OUTAGE_MAX;
+use rumormill_protocol::Error;
 use tracing::debug;
 
 use super::{FleetSpec, WaitPolicy, lock};
@@ -24,7 +24,7 @@ use crate::{
     message::{AgentRequest, Reply},
     pipe::AgentProcess,
     spawn,
-    upload::{OwnExecutable, UploadError, UploadProgress},
+    upload::{OwnExecutable, UploadProgress},
 };
 
 /// Number of rapid pings that produce the initial clock estimate.
@@ -49,38 +49,11 @@ const PONG_BYTES_MAX: usize = 32;
 
 pub(super) const RESPONSE_TIMEOUT: Duration = OUTAGE_MAX.saturating_add(Duration::from_secs(30));
 
-/// Why the coordinator gave up on an agent.
-#[derive(Debug, Error)]
-pub(super) enum ConnectionError {
-    /// An error reported by the agent itself.
-    #[error("{0}")]
-    AgentFailed(String),
-    #[error("the agent did not respond")]
-    NoResponse,
-    #[error("the agent has been silent for {:.0} s", .0.as_secs_f64())]
-    Silent(Duration),
-    #[error("connection closed")]
-    Ended,
-    #[error("invalid response")]
-    InvalidResponse,
-    #[error(
-        "the agent is {agent}, but the coordinator is {coordinator}\n\
-         hint: use the same build on all hosts"
-    )]
-    OtherVersion { agent: String, coordinator: String },
-    #[error(transparent)]
-    Io(#[from] io::Error),
-    #[error(transparent)]
-    Upload(#[from] UploadError),
-    #[error(transparent)]
-    System(#[from] ClusterError),
-}
-
 /// A connection to an agent, served by a reader thread and a writer thread.
 pub(super) struct Connection {
     requests: Sender<AgentRequest>,
     /// The encoded replies, or the reason why the agent is lost.
-    replies: Receiver<Result<Vec<u8>, ConnectionError>>,
+    replies: Receiver<Result<Vec<u8>, Error>>,
     last_input: LastInput,
     shared: Arc<Shared>,
     reader: thread::JoinHandle<()>,
@@ -108,7 +81,7 @@ impl Connection {
         pipe: AgentPipe,
         spec: &FleetSpec,
         epoch: &Arc<OnceLock<Instant>>,
-    ) -> Result<Self, ClusterError> {
+    ) -> Result<Self, Error> {
         let AgentPipe { input, output, process } = pipe;
         let last_input = LastInput::now();
         let shared = Arc::new(Shared::default());
@@ -142,14 +115,14 @@ impl Connection {
     }
 
     /// Waits for the next reply, up to the response timeout.
-    pub(super) fn read_reply(&self, wait_policy: &WaitPolicy) -> Result<Reply, ConnectionError> {
+    pub(super) fn read_reply(&self, wait_policy: &WaitPolicy) -> Result<Reply, Error> {
         let begun = Instant::now();
         while begun.elapsed() <= wait_policy.response_timeout() {
             if let Some(reply) = self.next_reply(CHECK_INTERVAL, wait_policy)? {
                 return Ok(reply);
             }
         }
-        Err(ConnectionError::NoResponse)
+        Err(Error::failed("the agent did not respond"))
     }
 
     /// Waits up to `wait` for a reply. Fails if the agent is lost.
@@ -157,21 +130,22 @@ impl Connection {
         &self,
         wait: Duration,
         wait_policy: &WaitPolicy,
-    ) -> Result<Option<Reply>, ConnectionError> {
+    ) -> Result<Option<Reply>, Error> {
         match self.replies.recv_timeout(wait) {
             Ok(reply) => {
                 let bytes = reply?;
                 self.shared.waiting_bytes.fetch_sub(bytes.len(), Relaxed);
                 match frame::decode(&bytes)? {
-                    Reply::Failed(why) => Err(ConnectionError::AgentFailed(why)),
+                    Reply::Failed(why) => Err(why),
                     reply => Ok(Some(reply)),
                 }
             }
-            Err(RecvTimeoutError::Timeout) if self.is_silent(wait_policy) => {
-                Err(ConnectionError::Silent(self.last_input.silence()))
-            }
+            Err(RecvTimeoutError::Timeout) if self.is_silent(wait_policy) => Err(Error::failed(format!(
+                "the agent has been silent for {:.0} s",
+                self.last_input.silence().as_secs_f64()
+            ))),
             Err(RecvTimeoutError::Timeout) => Ok(None),
-            Err(RecvTimeoutError::Disconnected) => Err(ConnectionError::Ended),
+            Err(RecvTimeoutError::Disconnected) => Err(Error::failed("connection closed")),
         }
     }
 
@@ -284,8 +258,8 @@ impl AgentReader {
         mut input: Box<dyn Write + Send>,
         output: impl Read,
         requests: Receiver<AgentRequest>,
-        replies: &SyncSender<Result<Vec<u8>, ConnectionError>>,
-    ) -> Result<(), ConnectionError> {
+        replies: &SyncSender<Result<Vec<u8>, Error>>,
+    ) -> Result<(), Error> {
         let mut output = BufReader::new(output);
         let log = |line: &str| (self.log)(&format!("{}: {line}", self.name));
         if let Some(program) = &self.program {
@@ -301,7 +275,11 @@ impl AgentReader {
         let version = frame::read_greeting(&mut output, log)?;
         debug!(host = self.name, version, "agent connected");
         if version != self.version {
-            return Err(ConnectionError::OtherVersion { agent: version, coordinator: self.version.clone() });
+            return Err(Error::failed(format!(
+                "the agent is {version}, but the coordinator is {}",
+                self.version
+            ))
+            .hint("use the same build on all hosts"));
         }
 
         loop {
@@ -341,4 +319,8 @@ impl AgentReader {
             self.shared.answered_ping_ns.fetch_max(sent_ns, Relaxed);
         }
     }
+}
+
+pub(super) fn invalid_response() -> Error {
+    Error::failed("invalid response")
 }

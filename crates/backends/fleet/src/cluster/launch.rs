@@ -9,15 +9,15 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rumormill_harness::{Capabilities, Cluster, ClusterError, RemoteCluster};
+use rumormill_harness::{Capabilities, Cluster, RemoteCluster};
 use rumormill_net::tls::real;
-use rumormill_protocol::Time;
+use rumormill_protocol::{Error, ErrorKind, Time};
 use rumormill_scenario::Clock;
 use tracing::info;
 
 use super::{
     FleetCluster, FleetSpec, SampleTimes, WaitPolicy,
-    connection::{ConnectionError, FIRST_PING_INTERVAL, FIRST_PINGS, RESPONSE_TIMEOUT},
+    connection::{FIRST_PING_INTERVAL, FIRST_PINGS, RESPONSE_TIMEOUT, invalid_response},
     link::AgentHandle,
     start::start_all,
 };
@@ -47,16 +47,16 @@ impl FleetCluster {
         agents: Vec<AgentSpawner>,
         spec: &FleetSpec,
         notify: &mut dyn FnMut(&str),
-    ) -> Result<Self, ClusterError> {
+    ) -> Result<Self, Error> {
         Self::assemble(agents, spec, notify)
-            .map_err(|error| if (spec.interrupted)() { ClusterError::Interrupted } else { error })
+            .map_err(|error| if (spec.interrupted)() { Error::interrupted() } else { error })
     }
 
     fn assemble(
         starts: Vec<AgentSpawner>,
         spec: &FleetSpec,
         notify: &mut dyn FnMut(&str),
-    ) -> Result<Self, ClusterError> {
+    ) -> Result<Self, Error> {
         let epoch = Arc::new(OnceLock::new());
         let wait_policy = WaitPolicy { interrupted: spec.interrupted.clone(), is_launched: false };
         let node_ranges = node_ranges(spec.nodes, starts.len());
@@ -97,7 +97,7 @@ impl FleetCluster {
         fleet.synchronize()?;
 
         let authority = real::ClusterKey::generate()
-            .map_err(|error| ClusterError::system("cannot create the nodes' certificate authority", error))?;
+            .map_err(|error| Error::system("cannot create the nodes' certificate authority", error))?;
         let replies = fleet.request(|_, _| AgentRequest::Launch {
             address_book: fleet.addresses.clone(),
             authority: authority.clone(),
@@ -116,18 +116,18 @@ impl FleetCluster {
     pub(super) fn request(
         &self,
         request: impl Fn(usize, &AgentHandle) -> AgentRequest,
-    ) -> Result<Vec<Reply>, ClusterError> {
+    ) -> Result<Vec<Reply>, Error> {
         for (index, link) in self.agents.iter().enumerate() {
             link.connection.send_request(request(index, link));
         }
         let read = |link: &AgentHandle| {
-            link.connection.read_reply(&self.wait_policy).map_err(|why| cannot_start(link, &why))
+            link.connection.read_reply(&self.wait_policy).map_err(|why| cannot_start(link, why))
         };
         self.agents.iter().map(read).collect()
     }
 
     /// Sends the user's files to every agent.
-    fn send_inputs(&self, inputs: &[u8]) -> Result<(), ClusterError> {
+    fn send_inputs(&self, inputs: &[u8]) -> Result<(), Error> {
         for chunk in inputs.chunks(INPUTS_REQUEST_BYTES) {
             let replies = self.request(|_, _| AgentRequest::Inputs(chunk.to_vec()))?;
             if let Some(index) = replies.iter().position(|reply| !matches!(reply, Reply::InputsReceived)) {
@@ -138,7 +138,7 @@ impl FleetCluster {
     }
 
     /// Assigns the nodes and records their addresses. Returns the probe addresses, if the agents have any.
-    fn prepare(&mut self, spec: &FleetSpec) -> Result<Option<Vec<ProbeAddresses>>, ClusterError> {
+    fn prepare(&mut self, spec: &FleetSpec) -> Result<Option<Vec<ProbeAddresses>>, Error> {
         let replies = self.request(|_, link| {
             AgentRequest::Prepare(AgentSetup {
                 protocol: spec.protocol.clone(),
@@ -175,7 +175,9 @@ impl FleetCluster {
                     all_listeners.push(listeners);
                 }
                 Reply::Rejected(why) => {
-                    return Err(ClusterError::Rejected(format!("{} rejected the run: {why}", link.name)));
+                    return Err(why
+                        .context(format!("{} rejected the run", link.name))
+                        .with_kind(ErrorKind::Input));
                 }
                 _ => return Err(invalid_reply(link)),
             }
@@ -183,12 +185,14 @@ impl FleetCluster {
 
         if let Some(isolated) = first_isolated_on_loopback(&address_book) {
             let link = self.agents.iter().find(|link| link.nodes.contains(&isolated));
-            return Err(ClusterError::Fleet(format!(
-                "{} bound its nodes to the loopback interface, where other hosts cannot reach them\n\
-                 hint: list its host by an address that all hosts can reach, or select a network \
-                 with `--interface`",
+            return Err(Error::failed(format!(
+                "{} bound its nodes to the loopback interface, where other hosts cannot reach them",
                 link.map_or("an agent", |link| &link.name)
-            )));
+            ))
+            .hint(
+                "list its host by an address that all hosts can reach, or select a network with \
+                 `--interface`",
+            ));
         }
 
         self.addresses = address_book;
@@ -196,19 +200,19 @@ impl FleetCluster {
     }
 
     /// Waits until the offsets of all clocks are known.
-    fn synchronize(&mut self) -> Result<(), ClusterError> {
+    fn synchronize(&mut self) -> Result<(), Error> {
         let begun = Instant::now();
         while self.agents.iter().any(|link| link.connection.clock().len() < FIRST_PINGS) {
             for link in &self.agents {
                 link.connection
                     .next_reply(Duration::ZERO, &self.wait_policy)
-                    .map_err(|why| cannot_start(link, &why))?;
+                    .map_err(|why| cannot_start(link, why))?;
             }
             if (self.wait_policy.interrupted)() {
-                return Err(ClusterError::Interrupted);
+                return Err(Error::interrupted());
             }
             if begun.elapsed() > RESPONSE_TIMEOUT {
-                return Err(ClusterError::Fleet("the agents did not respond to pings".into()));
+                return Err(Error::failed("the agents did not respond to pings"));
             }
             thread::sleep(FIRST_PING_INTERVAL);
         }
@@ -234,12 +238,12 @@ impl FleetCluster {
     }
 }
 
-fn cannot_start(link: &AgentHandle, why: &ConnectionError) -> ClusterError {
-    ClusterError::Fleet(format!("cannot start {}: {why}", link.name))
+fn cannot_start(link: &AgentHandle, why: Error) -> Error {
+    why.context(format!("cannot start {}", link.name))
 }
 
-pub(super) fn invalid_reply(link: &AgentHandle) -> ClusterError {
-    cannot_start(link, &ConnectionError::InvalidResponse)
+pub(super) fn invalid_reply(link: &AgentHandle) -> Error {
+    cannot_start(link, invalid_response())
 }
 
 /// The first node on the loopback interface, if other nodes use other interfaces.

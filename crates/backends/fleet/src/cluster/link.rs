@@ -7,12 +7,12 @@ use std::{
 };
 
 use rumormill_harness::{Action, CounterSnapshot};
-use rumormill_protocol::{NodeId, Time};
+use rumormill_protocol::{Error, NodeId, Time};
 use rumormill_results::{AgentResult, Histogram, MachineUsage};
 
 use super::{
     WaitPolicy,
-    connection::{Connection, ConnectionError},
+    connection::{Connection, invalid_response},
 };
 use crate::{
     EventQueue,
@@ -148,22 +148,22 @@ impl AgentHandle {
         own_clock_ns: u64,
         reference_offset_ns: Option<i64>,
         wait_policy: &WaitPolicy,
-    ) -> Result<bool, ConnectionError> {
+    ) -> Result<bool, Error> {
         while self.reported_until < until || self.awaited.keys().next().is_some_and(|id| id.at <= until) {
             if self.waits_since.get_or_insert_with(Instant::now).elapsed() > wait_policy.response_timeout() {
-                return Err(ConnectionError::NoResponse);
+                return Err(Error::failed("the agent did not respond"));
             }
 
             match self.connection.next_reply(Duration::ZERO, wait_policy)? {
                 Some(Reply::Report { events, until_ns, reference }) => {
                     self.reference = reference.or(self.reference);
                     self.update_offset(own_clock_ns, reference_offset_ns);
-                    self.take_report(&events, until_ns).ok_or(ConnectionError::InvalidResponse)?;
+                    self.take_report(&events, until_ns).ok_or_else(invalid_response)?;
                 }
                 Some(Reply::QueryResponse(id, response)) => {
-                    self.take_response(id, response).ok_or(ConnectionError::InvalidResponse)?;
+                    self.take_response(id, response).ok_or_else(invalid_response)?;
                 }
-                Some(_) => return Err(ConnectionError::InvalidResponse),
+                Some(_) => return Err(invalid_response()),
                 None => return Ok(false),
             }
         }

@@ -8,14 +8,13 @@ use std::{
 };
 
 use rumormill_harness::{
-    Cluster, ClusterError, CounterSnapshot, DeliveryBatch, MeasurementSchedule, OUTAGE_MAX, ProgressSample,
-    RemoteCluster,
+    Cluster, CounterSnapshot, DeliveryBatch, MeasurementSchedule, OUTAGE_MAX, ProgressSample, RemoteCluster,
 };
-use rumormill_protocol::Time;
+use rumormill_protocol::{Error, Time};
 
 use super::{
     FleetCluster,
-    connection::ConnectionError,
+    connection::invalid_response,
     link::{AgentHandle, PendingResponse},
 };
 use crate::message::{AgentRequest, Query, QueryId, QueryResponse};
@@ -231,7 +230,7 @@ impl FleetCluster {
     /// Returns the ID of `query` for the current time once all responses have arrived.
     ///
     /// If the query wasn't scheduled, this sends it now and advances the cluster to the send time.
-    pub(super) fn await_responses(&mut self, query: Query) -> Result<QueryId, ClusterError> {
+    pub(super) fn await_responses(&mut self, query: Query) -> Result<QueryId, Error> {
         let mut until_now = self.pending_queries.iter().take_while(|(id, _)| id.at <= self.now);
         let scheduled =
             until_now.find(|(_, purpose)| matches!(purpose, QueryPurpose::Run(asked) if *asked == query));
@@ -252,7 +251,7 @@ impl FleetCluster {
         &mut self,
         query: Query,
         read: impl Fn(&mut AgentHandle, QueryResponse) -> Option<T>,
-    ) -> Result<Vec<Option<T>>, ClusterError> {
+    ) -> Result<Vec<Option<T>>, Error> {
         let id = self.await_responses(query)?;
         let values = self.take_responses(id, |link, received| match received {
             PendingResponse::Other(response) => read(link, response),
@@ -287,7 +286,7 @@ impl FleetCluster {
             let link = &mut self.agents[number];
             let value = link.responses.remove(&id).and_then(|received| read(link, received));
             if value.is_none() {
-                self.mark_lost(number, &ConnectionError::InvalidResponse);
+                self.mark_lost(number, &invalid_response());
             }
             values.push(value);
         }

@@ -1,9 +1,8 @@
 //! Preflight check that all agents can reach each other over UDP.
 
-use rumormill_harness::ClusterError;
 use rumormill_local::PortRange;
 use rumormill_net::MAX_PACKET_BYTES;
-use rumormill_protocol::NodeId;
+use rumormill_protocol::{Error, NodeId};
 
 use super::{FleetCluster, launch::invalid_reply};
 use crate::{
@@ -20,7 +19,7 @@ impl FleetCluster {
         &mut self,
         listeners: &[ProbeAddresses],
         ports: Option<PortRange>,
-    ) -> Result<(), ClusterError> {
+    ) -> Result<(), Error> {
         let token = random_number();
         let replies = self.request(|own_index, _| {
             let first_nodes = self.agents.iter().map(|link| NodeId(link.nodes.start as u32)).collect();
@@ -61,18 +60,17 @@ impl FleetCluster {
             }
             PathError::Nat { source } => format!("without NAT, which changes the source address to {source}"),
         };
-        Err(ClusterError::Fleet(format!(
-            "{} cannot reach {} {how} (from {} to {}); {} of {} paths between hosts are blocked\n\
-             hint: {} (see docs/guide/hosts.md)\n\
-             hint: if the hosts have several networks, select one with `--interface`",
+        Err(Error::failed(format!(
+            "{} cannot reach {} {how} (from {} to {}); {} of {} paths between hosts are blocked",
             from.name,
             to.name,
             from.address,
             to.address,
             blocked.len(),
-            agents * (agents - 1),
-            hint(error, ports)
-        )))
+            agents * (agents - 1)
+        ))
+        .hint(format!("{} (see docs/guide/hosts.md)", hint(error, ports)))
+        .hint("if the hosts have several networks, select one with `--interface`"))
     }
 }
 

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use rumormill_harness::{Cluster, ClusterError, RemoteCluster};
+use rumormill_harness::{Cluster, RemoteCluster};
+use rumormill_protocol::Error;
 use rumormill_results::{FleetResult, Histogram, NetworkLoss};
 
 use super::{FleetCluster, link::AgentHandle, merge::time_uncertainty_us};
@@ -33,7 +34,7 @@ impl FleetCluster {
     }
 
     /// Records the agents' scheduling delays and returns their packet loss.
-    fn collect_round(&mut self) -> Result<Vec<Option<NetworkLoss>>, ClusterError> {
+    fn collect_round(&mut self) -> Result<Vec<Option<NetworkLoss>>, Error> {
         let sent = self.ask(Query::EndRound, |link: &mut AgentHandle, response| {
             let QueryResponse::EndRound { commands_late_us, faults_late_us_max, packets_sent } = response
             else {

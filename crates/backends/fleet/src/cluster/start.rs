@@ -7,8 +7,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rumormill_harness::ClusterError;
-use rumormill_protocol::{split_hints, units};
+use rumormill_protocol::{Error, units};
 
 use super::{FleetSpec, WaitPolicy, connection::Connection};
 use crate::{AgentSpawner, join_errors};
@@ -48,7 +47,7 @@ enum State {
         at: Instant,
     },
     Failed {
-        why: String,
+        why: Error,
         at: Instant,
     },
 }
@@ -60,7 +59,7 @@ pub(super) fn start_all(
     epoch: &Arc<OnceLock<Instant>>,
     wait_policy: &WaitPolicy,
     notify: &mut dyn FnMut(&str),
-) -> Result<Vec<(String, Connection)>, ClusterError> {
+) -> Result<Vec<(String, Connection)>, Error> {
     let mut checked_at = Instant::now();
     let mut hosts: Vec<_> =
         agents.into_iter().map(|agent| Host { agent, tries: 0, state: State::Due(checked_at) }).collect();
@@ -79,7 +78,7 @@ pub(super) fn start_all(
         progress.report(&hosts, notify);
 
         if (spec.interrupted)() {
-            return Err(ClusterError::Interrupted);
+            return Err(Error::interrupted());
         }
 
         let has_failed = hosts
@@ -96,7 +95,7 @@ pub(super) fn start_all(
 
         if checked_at.elapsed() > FATAL_CHECK_INTERVAL {
             if (spec.will_never_start)() {
-                return Err(ClusterError::Fleet("cannot start the agents".to_owned()));
+                return Err(Error::failed("cannot start the agents"));
             }
             checked_at = Instant::now();
         }
@@ -105,11 +104,7 @@ pub(super) fn start_all(
     }
 }
 
-fn start_due(
-    hosts: &mut [Host],
-    spec: &FleetSpec,
-    epoch: &Arc<OnceLock<Instant>>,
-) -> Result<(), ClusterError> {
+fn start_due(hosts: &mut [Host], spec: &FleetSpec, epoch: &Arc<OnceLock<Instant>>) -> Result<(), Error> {
     let holds_slot = |host: &&Host| {
         host.awaits_login()
             && matches!(host.state, State::Started { at, .. } if at.elapsed() < LOGIN_SLOT_TIMEOUT)
@@ -121,7 +116,7 @@ fn start_due(
         .filter(|host| matches!(host.state, State::Due(at) if at <= Instant::now()))
         .take(free_slots)
     {
-        let pipe = (host.agent.start)().map_err(|error| ClusterError::Fleet(error.to_string()))?;
+        let pipe = (host.agent.start)()?;
         host.tries += 1;
         host.state = State::Started {
             connection: Connection::open(host.agent.name.clone(), pipe, spec, epoch)?,
@@ -132,10 +127,10 @@ fn start_due(
 }
 
 /// Returns all connections, or one error that lists every failed host. `waited` is set on timeout.
-fn outcome(hosts: Vec<Host>, waited: Option<Duration>) -> Result<Vec<(String, Connection)>, ClusterError> {
+fn outcome(hosts: Vec<Host>, waited: Option<Duration>) -> Result<Vec<(String, Connection)>, Error> {
     let total = hosts.len();
     let mut connections = Vec::new();
-    let mut failures = BTreeMap::<String, Vec<String>>::new();
+    let mut failures = BTreeMap::<_, Vec<String>>::new();
     for host in hosts {
         let why = match (host.state, waited) {
             (State::Started { connection, .. }, _) if connection.is_open() => {
@@ -143,10 +138,12 @@ fn outcome(hosts: Vec<Host>, waited: Option<Duration>) -> Result<Vec<(String, Co
                 continue;
             }
             (State::Failed { why, .. }, _) => why,
-            (_, Some(waited)) => format!("no response within {} s\nhint: raise `--wait`", waited.as_secs()),
+            (_, Some(waited)) => {
+                Error::failed(format!("no response within {} s", waited.as_secs())).hint("raise `--wait`")
+            }
             (_, None) => continue,
         };
-        failures.entry(why).or_default().push(host.agent.name);
+        failures.entry((why.message, why.hints)).or_default().push(host.agent.name);
     }
 
     if failures.is_empty() {
@@ -154,11 +151,10 @@ fn outcome(hosts: Vec<Host>, waited: Option<Duration>) -> Result<Vec<(String, Co
     }
 
     let failed: usize = failures.values().map(Vec::len).sum();
-    let reasons: Vec<_> = failures
-        .iter()
-        .map(|(why, names)| format!("{}: {}", names.join(", "), why.trim_end_matches('.')))
-        .collect();
-    Err(ClusterError::Fleet(format!("cannot start {failed} of {total} agents: {}", join_errors(&reasons))))
+    let reasons = failures.into_iter().map(|((message, hints), names)| {
+        Error::failed(message.trim_end_matches('.')).with_hints(hints).context(names.join(", "))
+    });
+    Err(join_errors(reasons).context(format!("cannot start {failed} of {total} agents")))
 }
 
 impl Host {
@@ -179,7 +175,7 @@ impl Host {
     /// Checks for failure and schedules a retry if one might help.
     fn poll(&mut self, wait_policy: &WaitPolicy) {
         let State::Started { connection, .. } = &mut self.state else { return };
-        let Err(error) = connection.next_reply(Duration::ZERO, wait_policy) else { return };
+        let Err(mut why) = connection.next_reply(Duration::ZERO, wait_policy) else { return };
 
         let last_line = connection.finish_process();
         let can_retry = self.awaits_login()
@@ -188,9 +184,9 @@ impl Host {
         self.state = if can_retry {
             State::Due(Instant::now() + Duration::from_secs(1 << (self.tries - 1)))
         } else {
-            let error = error.to_string();
-            let (message, hints) = split_hints(&error);
-            let why = if last_line.is_empty() { error } else { format!("{message} ({last_line}){hints}") };
+            if !last_line.is_empty() {
+                why.message += &format!(" ({last_line})");
+            }
             State::Failed { why, at: Instant::now() }
         };
     }

@@ -9,6 +9,7 @@ use std::{
 };
 
 use rumormill_harness::Interrupted;
+use rumormill_protocol::Error;
 use serde_json::Value;
 use tracing::info;
 
@@ -63,7 +64,7 @@ impl PodGuard {
         run: u32,
         interrupted: Interrupted,
         log: fn(&str),
-    ) -> anyhow::Result<Self> {
+    ) -> Result<Self, Error> {
         let mut selection = vec![format!("--selector={RUN_LABEL}={}", pods.run_name(run))];
         selection.extend(pods.namespace_option());
 
@@ -82,7 +83,7 @@ impl PodGuard {
     }
 
     /// Describes the most serious pod failure, with a hint if there is one.
-    pub(crate) fn explanation(&self) -> Option<String> {
+    pub(crate) fn explanation(&self) -> Option<Error> {
         let mut pod_failures = self.pod_failures();
         pod_failures.sort_by_key(|pod_failure| {
             (!FATAL_REASONS.contains(&pod_failure.reason.as_str()), pod_failure.reason == "ContainerCreating")
@@ -91,21 +92,19 @@ impl PodGuard {
 
         let hint = match reason.as_str() {
             "ImagePullBackOff" | "ErrImagePull" | "ErrImageNeverPull" | "InvalidImageName" => {
-                "\n\
-                 hint: check `--image`; a private registry needs `imagePullSecrets` in \
-                 `--pod-template`"
+                Some("check `--image`; a private registry needs `imagePullSecrets` in `--pod-template`")
             }
             "Unschedulable" => {
-                "\nhint: lower `--pod-cpu` or `--pod-memory`, or add tolerations in `--pod-template`"
+                Some("lower `--pod-cpu` or `--pod-memory`, or add tolerations in `--pod-template`")
             }
-            "OOMKilled" => "\nhint: raise `--pod-memory`",
-            "ContainerCreating" => "\nhint: raise `--wait`",
-            _ => "",
+            "OOMKilled" => Some("raise `--pod-memory`"),
+            "ContainerCreating" => Some("raise `--wait`"),
+            _ => None,
         };
 
         let message =
             if message.is_empty() { String::new() } else { format!(" ({})", message.trim_end_matches('.')) };
-        Some(format!("pod {pod} has status {reason}{message}{hint}"))
+        Some(Error::failed(format!("pod {pod} has status {reason}{message}")).with_hints(hint))
     }
 
     /// Returns nothing if Kubernetes is unreachable, which the agents' own kubectl processes report.

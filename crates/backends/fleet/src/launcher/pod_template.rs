@@ -2,7 +2,7 @@
 
 use std::str::FromStr;
 
-use anyhow::{Context, bail, ensure};
+use rumormill_protocol::Error;
 use serde_json::{Map, Value, json};
 
 use super::{kubernetes::CONTAINER, yaml::yaml_as_json};
@@ -18,28 +18,34 @@ pub struct PodTemplate {
 }
 
 impl FromStr for PodTemplate {
-    type Err = anyhow::Error;
+    type Err = Error;
 
-    fn from_str(text: &str) -> anyhow::Result<Self> {
-        yaml_as_json(text).context("invalid YAML or JSON")?.try_into()
+    fn from_str(text: &str) -> Result<Self, Error> {
+        yaml_as_json(text)
+            .map_err(|error| Error::input(format!("invalid YAML or JSON: {error:#}")))?
+            .try_into()
     }
 }
 
 impl TryFrom<Value> for PodTemplate {
-    type Error = anyhow::Error;
+    type Error = Error;
 
-    fn try_from(pod: Value) -> anyhow::Result<Self> {
-        let Value::Object(mut patch) = pod else { bail!("expected a pod manifest in YAML or JSON") };
+    fn try_from(pod: Value) -> Result<Self, Error> {
+        let Value::Object(mut patch) = pod else {
+            return Err(Error::input("expected a pod manifest in YAML or JSON"));
+        };
         patch.remove("apiVersion");
-        ensure!(patch.remove("kind").is_none_or(|kind| kind == "Pod"), "`kind` must be `Pod`");
+        if !(patch.remove("kind").is_none_or(|kind| kind == "Pod")) {
+            return Err(Error::input("`kind` must be `Pod`"));
+        }
         for (key, value) in &patch {
             if !["metadata", "spec"].contains(&key.as_str()) {
-                bail!(
-                    "unknown key `{key}`\n\
-                     hint: expected `metadata` or `spec`; keys such as `tolerations` go under `spec`"
-                );
+                return Err(Error::input(format!("unknown key `{key}`"))
+                    .hint("expected `metadata` or `spec`; keys such as `tolerations` go under `spec`"));
             }
-            ensure!(value.is_object(), "`{key}` must be a mapping");
+            if !(value.is_object()) {
+                return Err(Error::input(format!("`{key}` must be a mapping")));
+            }
         }
 
         let mut take = |part: &str, key: &str| patch.get_mut(part)?.as_object_mut()?.remove(key);
@@ -47,11 +53,11 @@ impl TryFrom<Value> for PodTemplate {
         let namespace = take("metadata", "namespace")
             .map(serde_json::from_value)
             .transpose()
-            .context("`metadata.namespace` must be a string")?;
+            .map_err(|_| Error::input("`metadata.namespace` must be a string"))?;
         let containers = take("spec", "containers")
             .map(serde_json::from_value)
             .transpose()
-            .context("`spec.containers` must be a list of containers")?;
+            .map_err(|_| Error::input("`spec.containers` must be a list of containers"))?;
         Ok(Self { patch, containers: containers.unwrap_or_default(), namespace })
     }
 }

@@ -8,19 +8,16 @@ use std::{
     time::{Duration, Instant},
 };
 
-use anyhow::{Context, bail};
 use expect_test::expect;
 use rumormill_fleet::{
-    AgentError, AgentOptions, AgentPipe, AgentSetup, AgentSpawner, FleetCluster, FleetSpec, LaunchParams,
-    NodeHost, serve,
+    AgentOptions, AgentPipe, AgentSetup, AgentSpawner, FleetCluster, FleetSpec, LaunchParams, NodeHost, serve,
 };
 use rumormill_harness::{
-    Action, Capabilities, Cluster, ClusterError, CounterSnapshot, Inspection, NodeSnapshot, RemoteCluster,
-    TimedEvent,
+    Action, Capabilities, Cluster, CounterSnapshot, Inspection, NodeSnapshot, RemoteCluster, TimedEvent,
 };
 use rumormill_local::BoundSockets;
 use rumormill_node::NodeSettings;
-use rumormill_protocol::{Command, Dot, Event, NodeId, Status, Time};
+use rumormill_protocol::{Command, Dot, Error, Event, NodeId, Status, Time};
 use rumormill_scenario::{Clock, Protocols, RUMORMILL, Scenario, ScenarioBuilder};
 
 /// Longer than any step takes, even on a busy machine.
@@ -72,17 +69,17 @@ impl Cluster for StubCluster {
         Time::ZERO + self.epoch.elapsed()
     }
 
-    fn advance_to(&mut self, _: Time) -> Result<(), ClusterError> {
+    fn advance_to(&mut self, _: Time) -> Result<(), Error> {
         Ok(())
     }
 
-    fn act(&mut self, node: NodeId, action: Action) -> Result<(), ClusterError> {
+    fn act(&mut self, node: NodeId, action: Action) -> Result<(), Error> {
         let now = Instant::now();
         let at = Time::ZERO + (now - self.epoch);
         let dot = Dot { writer: node, counter: self.events.len() as u64 + 1 };
 
         match action {
-            Action::Restart { .. } => return Err(ClusterError::WorkerExited("this".into())),
+            Action::Restart { .. } => return Err(Error::failed("this exited unexpectedly")),
             Action::Crash => self.crashed[(node.0 - self.first) as usize] = true,
             Action::Command(Command::Put { request_id, .. }) => {
                 self.events.push(TimedEvent { at, node, event: Event::Wrote { request_id, dot } });
@@ -98,7 +95,7 @@ impl Cluster for StubCluster {
         self.events.drain(..).for_each(into);
     }
 
-    fn snapshot(&mut self) -> Result<CounterSnapshot, ClusterError> {
+    fn snapshot(&mut self) -> Result<CounterSnapshot, Error> {
         let node = |&crashed: &bool| {
             let mut node = NodeSnapshot { crashed, alive: 5, ..NodeSnapshot::default() };
             node.traffic_counters.packets = 7;
@@ -112,7 +109,7 @@ impl Cluster for StubCluster {
         Ok(snapshot)
     }
 
-    fn inspect(&mut self, members: &[NodeId], _: &[NodeId]) -> Result<Vec<Inspection>, ClusterError> {
+    fn inspect(&mut self, members: &[NodeId], _: &[NodeId]) -> Result<Vec<Inspection>, Error> {
         let inspection = |number: u32| Inspection {
             node: NodeId(self.first + number),
             statuses: vec![Status::Alive; members.len()],
@@ -141,9 +138,9 @@ impl NodeHost for StubNodeHost {
         &self.protocols
     }
 
-    fn check(&self, _: &AgentSetup, _: &Scenario) -> anyhow::Result<()> {
+    fn check(&self, _: &AgentSetup, _: &Scenario) -> Result<(), Error> {
         if self.rejects {
-            bail!("there is no room here");
+            return Err(Error::input("there is no room here"));
         }
         Ok(())
     }
@@ -153,7 +150,7 @@ impl NodeHost for StubNodeHost {
         setup: &AgentSetup,
         scenario: &Scenario,
         sockets: BoundSockets,
-    ) -> anyhow::Result<Vec<SocketAddr>> {
+    ) -> Result<Vec<SocketAddr>, Error> {
         assert_eq!(scenario.cluster.nodes, 5);
         assert_eq!(sockets.addresses()[0].ip(), scenario.network.ip.loopback());
         self.setup = Some(setup.clone());
@@ -162,17 +159,18 @@ impl NodeHost for StubNodeHost {
             .collect())
     }
 
-    fn launch(&mut self, launch: LaunchParams) -> anyhow::Result<Box<dyn Cluster>> {
+    fn launch(&mut self, launch: LaunchParams) -> Result<Box<dyn Cluster>, Error> {
         let ports: Vec<u16> = launch.address_book.iter().map(SocketAddr::port).collect();
         assert_eq!(ports, [1_000, 1_001, 1_002, 1_003, 1_004], "the address book has all nodes");
-        let AgentSetup { first, nodes, .. } = self.setup.take().context("prepare comes first")?;
+        let AgentSetup { first, nodes, .. } =
+            self.setup.take().ok_or_else(|| Error::input("prepare comes first"))?;
         let crashed = vec![false; nodes as usize];
         let truth = self.truth.clone();
         Ok(Box::new(StubCluster { epoch: Instant::now(), first, nodes, events: Vec::new(), crashed, truth }))
     }
 }
 
-type Agent = JoinHandle<Result<(), AgentError>>;
+type Agent = JoinHandle<Result<(), Error>>;
 
 /// Starts an agent in a thread, and returns the coordinator's end of its connection.
 fn start(options: AgentOptions, mut hosting: StubNodeHost) -> (AgentPipe, Agent) {
@@ -187,7 +185,7 @@ fn options() -> AgentOptions {
 }
 
 /// Waits for an agent to exit and returns its result.
-fn ended(agent: Agent) -> Result<(), AgentError> {
+fn ended(agent: Agent) -> Result<(), Error> {
     let begun = Instant::now();
     while !agent.is_finished() {
         assert!(begun.elapsed() < TIMEOUT, "the agent did not end");
@@ -196,7 +194,7 @@ fn ended(agent: Agent) -> Result<(), AgentError> {
     agent.join().expect("no panic")
 }
 
-fn launch(agents: Vec<AgentPipe>) -> Result<FleetCluster, ClusterError> {
+fn launch(agents: Vec<AgentPipe>) -> Result<FleetCluster, Error> {
     let spec = FleetSpec {
         inputs: Vec::new(),
         version: VERSION.into(),
@@ -214,7 +212,7 @@ fn launch(agents: Vec<AgentPipe>) -> Result<FleetCluster, ClusterError> {
     let starts = agents.into_iter().map(Some).map(|mut pipe| AgentSpawner {
         name: "here".into(),
         uses_ssh_login: false,
-        start: Box::new(move || pipe.take().context("it starts once")),
+        start: Box::new(move || pipe.take().ok_or_else(|| Error::input("it starts once"))),
     });
     FleetCluster::launch(starts.collect(), &spec, &mut |_| {})
 }
@@ -243,8 +241,8 @@ fn an_agent_exits_when_it_loses_the_coordinator() {
     let (closed, disconnected) = start(options(), StubNodeHost::default());
 
     drop(closed);
-    assert!(matches!(ended(disconnected), Err(AgentError::Lost)));
-    assert!(matches!(ended(abandoned), Err(AgentError::Lost)));
+    assert!(ended(disconnected).is_err_and(|error| error.message.starts_with("lost the connection")));
+    assert!(ended(abandoned).is_err_and(|error| error.message.starts_with("lost the connection")));
     assert!(begun.elapsed() >= idle_timeout);
     drop(silent);
 }

@@ -4,10 +4,10 @@ use std::{collections::VecDeque, net::SocketAddr, ops::Range, time::Duration};
 
 use rumormill_fleet::{EventQueue, encode_report};
 use rumormill_harness::{
-    Action, BootedCluster, Capabilities, Cluster, ClusterError, CounterSnapshot, DeliveryBatch, Inspection,
+    Action, BootedCluster, Capabilities, Cluster, CounterSnapshot, DeliveryBatch, Inspection,
     MeasurementSchedule, NoProgress, Registry, RemoteCluster, StateQuery, StateReport, TimedEvent, network,
 };
-use rumormill_protocol::{Dot, Event, NodeId, Time, mix};
+use rumormill_protocol::{Dot, Error, Event, NodeId, Time, mix};
 use rumormill_results::{MetricGroup, Run, metric};
 use rumormill_scenario::{BackendKind, Clock, Scenario};
 use rumormill_sim::{Template, Threads, address, cluster};
@@ -70,7 +70,7 @@ impl Cluster for SimulatedFleet {
         self.nodes.now()
     }
 
-    fn advance_to(&mut self, until: Time) -> Result<(), ClusterError> {
+    fn advance_to(&mut self, until: Time) -> Result<(), Error> {
         let due = self.actions.partition_point(|(at, ..)| *at < until);
         for (at, node, action) in self.actions.drain(..due) {
             self.nodes.advance_to(at)?;
@@ -79,7 +79,7 @@ impl Cluster for SimulatedFleet {
         self.nodes.advance_to(until)
     }
 
-    fn act(&mut self, node: NodeId, action: Action) -> Result<(), ClusterError> {
+    fn act(&mut self, node: NodeId, action: Action) -> Result<(), Error> {
         self.nodes.act(node, action)
     }
 
@@ -87,7 +87,7 @@ impl Cluster for SimulatedFleet {
         Some(self)
     }
 
-    fn schedule_action(&mut self, at: Time, node: NodeId, action: Action) -> Result<(), ClusterError> {
+    fn schedule_action(&mut self, at: Time, node: NodeId, action: Action) -> Result<(), Error> {
         self.actions.push_back((at, node, action));
         Ok(())
     }
@@ -112,15 +112,15 @@ impl Cluster for SimulatedFleet {
         self.direct_events.extract_if(.., |event| event.at < now).for_each(into);
     }
 
-    fn snapshot(&mut self) -> Result<CounterSnapshot, ClusterError> {
+    fn snapshot(&mut self) -> Result<CounterSnapshot, Error> {
         self.nodes.snapshot()
     }
 
-    fn inspect(&mut self, members: &[NodeId], writers: &[NodeId]) -> Result<Vec<Inspection>, ClusterError> {
+    fn inspect(&mut self, members: &[NodeId], writers: &[NodeId]) -> Result<Vec<Inspection>, Error> {
         self.nodes.inspect(members, writers)
     }
 
-    fn query_state(&mut self, query: &StateQuery) -> Result<StateReport, ClusterError> {
+    fn query_state(&mut self, query: &StateQuery) -> Result<StateReport, Error> {
         self.nodes.query_state(query)
     }
 }

@@ -6,7 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rumormill_harness::{Action, Cluster, ClusterError, CounterSnapshot};
+use rumormill_harness::{Action, Cluster, CounterSnapshot};
 use rumormill_local::{BoundSockets, LocalCluster, NodeAssignment};
 use rumormill_net::{NetworkConfig, frame, server_name, tls::real::Authority};
 use rumormill_protocol::{Command, ConnectionEvent, Event, IpVersion, MessageCategory, NodeId, Status, Time};
@@ -154,7 +154,7 @@ fn a_panic_in_a_node_is_reported() {
         cluster.act(NodeId(2), Action::Command(put)).expect("the cluster runs");
         let lost =
             cluster.advance_to(cluster.now() + Duration::from_secs(60)).expect_err("the shard has ended");
-        assert!(matches!(lost, ClusterError::WorkerExited(_)), "{lost}");
+        assert!(lost.message.ends_with("exited unexpectedly"), "{lost}");
         assert!(cluster.snapshot().is_err());
     }
 }

@@ -13,8 +13,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rumormill_harness::{ClusterError, Resources, StallMonitor};
-use rumormill_protocol::NodeId;
+use rumormill_harness::{Resources, StallMonitor};
+use rumormill_protocol::{Error, ErrorKind, NodeId};
 use rumormill_results::Histogram;
 use tracing::info;
 
@@ -46,26 +46,26 @@ const MEMORY_LEFT_FRACTION_MIN: f64 = 0.05;
 const CATCH_UP_MAX: Duration = Duration::from_millis(100);
 
 impl ProgramCluster {
-    pub(crate) fn launch(spec: ProgramClusterSpec) -> Result<Self, ClusterError> {
+    pub(crate) fn launch(spec: ProgramClusterSpec) -> Result<Self, Error> {
         let (hosts, devices) = VirtualHost::all(spec.nodes, spec.congestion_control, &spec.interrupted)
-            .map_err(|error| ClusterError::Programs(error.to_string()))?;
+            .map_err(|error| error.with_kind(ErrorKind::Failed))?;
         if (spec.interrupted)() {
-            return Err(ClusterError::Interrupted);
+            return Err(Error::interrupted());
         }
 
         fs::create_dir_all(&spec.logs)
-            .map_err(|error| ClusterError::system("cannot create the log directory", error))?;
-        let work_dir = WorkDir::new()
-            .map_err(|error| ClusterError::system("cannot create the working directory", error))?;
+            .map_err(|error| Error::system("cannot create the log directory", error))?;
+        let work_dir =
+            WorkDir::new().map_err(|error| Error::system("cannot create the working directory", error))?;
         info!(logs = %spec.logs.display(), work_dir = %work_dir.path().display(), "created directories");
 
         let epoch = Instant::now();
         let groups = ProcessGroups::default();
         let network = Arc::new(spec.network);
         let switch = PacketSwitch::start(epoch, devices, &network, spec.seed)
-            .map_err(|error| ClusterError::system("cannot start the switch", error))?;
+            .map_err(|error| Error::system("cannot start the switch", error))?;
         let watchdog = Watchdog::start(spec.time_limit, groups.clone())
-            .map_err(|error| ClusterError::system("cannot start the watchdog", error))?;
+            .map_err(|error| Error::system("cannot start the watchdog", error))?;
 
         let (line_sender, lines): (Sender<LogLine>, _) = channel();
         let ids = (0..spec.nodes as u32).map(NodeId);
@@ -108,17 +108,15 @@ impl ProgramCluster {
     }
 
     /// Starts the programs of waiting nodes. During the boot, only a few start at the same time.
-    pub(super) fn start_next(&mut self) -> Result<(), ClusterError> {
+    pub(super) fn start_next(&mut self) -> Result<(), Error> {
         while let Some(&id) = self.waiting.front() {
             if !self.has_booted && !self.may_boot_next() {
                 return Ok(());
             }
             if !self.has_booted && self.is_memory_full() {
                 let started = self.running_nodes().count();
-                return Err(ClusterError::Programs(format!(
-                    "ran out of memory after starting {started} nodes\n\
-                     hint: use fewer nodes"
-                )));
+                return Err(Error::failed(format!("ran out of memory after starting {started} nodes"))
+                    .hint("use fewer nodes"));
             }
 
             self.waiting.pop_front();
@@ -128,8 +126,7 @@ impl ProgramCluster {
 
             self.switch.set_connected(id.index(), true);
             let node = &mut self.nodes[id.index()];
-            node.start(&self.context)
-                .map_err(|error| ClusterError::system("cannot start a program", error))?;
+            node.start(&self.context).map_err(|error| Error::system("cannot start a program", error))?;
         }
         Ok(())
     }

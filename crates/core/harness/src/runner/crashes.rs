@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use rumormill_protocol::{MessageCategory, NodeId};
+use rumormill_protocol::{Error, MessageCategory, NodeId};
 use rumormill_recorder::Recorder;
 use rumormill_results::{Phase, Problem, Run, metric};
 use rumormill_scenario::Scenario;
 
 use super::{BootedCluster, COLLECT_INTERVAL, Runner, was_interrupted};
-use crate::{ClusterError, dispatch::Dispatcher, stop::Abort};
+use crate::{dispatch::Dispatcher, stop::Abort};
 
 /// How many protocol periods without deltas make a cluster idle.
 const IDLE_PERIODS: u32 = 4;
@@ -23,11 +23,7 @@ const WINDOW_MIN: Duration = Duration::from_secs(1);
 impl BootedCluster<'_> {
     /// Runs the crash round for the scenario just [measured](Self::measure) and adds its detection metrics to
     /// the result. It is skipped if the nodes don't report failures. No measurement may follow it.
-    pub(crate) fn measure_crashes(
-        &mut self,
-        scenario: &Scenario,
-        result: &mut Run,
-    ) -> Result<(), ClusterError> {
+    pub(crate) fn measure_crashes(&mut self, scenario: &Scenario, result: &mut Run) -> Result<(), Error> {
         if !scenario.phases.crash_round || self.is_interrupted || !result.reports_failures() {
             return Ok(());
         }

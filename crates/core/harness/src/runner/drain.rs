@@ -2,8 +2,10 @@
 
 use std::time::{Duration, Instant};
 
+use rumormill_protocol::Error;
+
 use super::{CONSISTENCY_CHECK_INTERVAL, Runner, was_interrupted};
-use crate::{ClusterError, stop::Abort};
+use crate::stop::Abort;
 
 /// How long an interrupted run may keep the user waiting, in wall-clock time.
 const INTERRUPTED_DRAIN_MAX: Duration = Duration::from_secs(20);
@@ -30,7 +32,7 @@ impl Runner<'_, '_> {
 
     /// Ends the measured phase now, and cools down without any further writes or faults. Returns whether the
     /// cool-down and the inspection finished in time.
-    pub(super) fn drain_after_interruption(&mut self) -> Result<bool, ClusterError> {
+    pub(super) fn drain_after_interruption(&mut self) -> Result<bool, Error> {
         // Agents already have their next writes, which only a shutdown stops. And since the schedule no longer
         // runs, an active fault would last longer than the scenario says.
         if self.cluster.remote().is_some()

@@ -2,12 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use rumormill_protocol::{NodeId, Value, mix, units};
+use rumormill_protocol::{Error, NodeId, Value, mix, units};
 use rumormill_results::Problem;
 use rumormill_scenario::Scenario;
 
 use super::entries;
-use crate::Error;
 
 const DICTIONARY_BYTES: usize = 4_096;
 

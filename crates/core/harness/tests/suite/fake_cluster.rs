@@ -10,11 +10,10 @@ use std::{
 };
 
 use rumormill_harness::{
-    Action, Capabilities, Cluster, ClusterError, CounterSnapshot, Impairment, Inspection, NodeSnapshot,
-    Stall, TimedEvent,
+    Action, Capabilities, Cluster, CounterSnapshot, Impairment, Inspection, NodeSnapshot, Stall, TimedEvent,
 };
 use rumormill_protocol::{
-    Command, Dot, Event, MessageCategory, MessageSizes, NodeId, RejectReason, Status, Time,
+    Command, Dot, Error, Event, MessageCategory, MessageSizes, NodeId, RejectReason, Status, Time,
 };
 use rumormill_results::Histogram;
 use rumormill_scenario::Clock;
@@ -222,7 +221,7 @@ impl Cluster for FakeCluster {
         Capabilities { clock: is_real_time.then_some(Clock::Real), ..Capabilities::default() }
     }
 
-    fn lag(&mut self) -> Result<Histogram, ClusterError> {
+    fn lag(&mut self) -> Result<Histogram, Error> {
         let mut lag = Histogram::default();
         lag.add_entries(self.late_until.map(|until| (1_000_000, until.min(self.now()).nanos())));
         Ok(lag)
@@ -232,13 +231,13 @@ impl Cluster for FakeCluster {
         self.clock.get()
     }
 
-    fn advance_to(&mut self, until: Time) -> Result<(), ClusterError> {
+    fn advance_to(&mut self, until: Time) -> Result<(), Error> {
         thread::sleep((until - self.now()) * self.slowness);
         self.clock.set(self.now().max(until));
         Ok(())
     }
 
-    fn act(&mut self, node: NodeId, action: Action) -> Result<(), ClusterError> {
+    fn act(&mut self, node: NodeId, action: Action) -> Result<(), Error> {
         let down = self.crashed.contains_key(&node);
         assert!(!down || matches!(action, Action::Restart { .. }), "{node} has crashed: {action:?}");
         self.action_count.set(self.action_count.get() + 1);
@@ -296,7 +295,7 @@ impl Cluster for FakeCluster {
         self.pending_events.extract_if(.., due).for_each(into);
     }
 
-    fn snapshot(&mut self) -> Result<CounterSnapshot, ClusterError> {
+    fn snapshot(&mut self) -> Result<CounterSnapshot, Error> {
         let moment = self.now().nanos() / 200_000_000;
         let changes_neighbor = |id: NodeId| self.rotates && moment % u64::from(self.nodes) == u64::from(id.0);
 
@@ -331,7 +330,7 @@ impl Cluster for FakeCluster {
         Ok(CounterSnapshot { nodes: self.ids().map(node).collect(), stalls, ..CounterSnapshot::default() })
     }
 
-    fn inspect(&mut self, members: &[NodeId], writers: &[NodeId]) -> Result<Vec<Inspection>, ClusterError> {
+    fn inspect(&mut self, members: &[NodeId], writers: &[NodeId]) -> Result<Vec<Inspection>, Error> {
         let inspect = |node| {
             let status = |&member: &NodeId| match self.silent.get(&(node, member)) {
                 _ if self.left.contains(&member) => Status::Left,

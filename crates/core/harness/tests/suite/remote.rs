@@ -3,10 +3,10 @@
 use std::{collections::VecDeque, net::SocketAddr, time::Duration};
 
 use rumormill_harness::{
-    Action, BootedCluster, Capabilities, Cluster, ClusterError, CounterSnapshot, DeliveryBatch, Inspection,
+    Action, BootedCluster, Capabilities, Cluster, CounterSnapshot, DeliveryBatch, Inspection,
     MeasurementSchedule, NoProgress, RemoteCluster, TimedEvent,
 };
-use rumormill_protocol::{NodeId, Time};
+use rumormill_protocol::{Error, NodeId, Time};
 use rumormill_results::{Run, metric};
 use rumormill_scenario::Scenario;
 
@@ -83,7 +83,7 @@ impl Cluster for FakeRemote {
         self.nodes.now()
     }
 
-    fn advance_to(&mut self, until: Time) -> Result<(), ClusterError> {
+    fn advance_to(&mut self, until: Time) -> Result<(), Error> {
         while !self.poll_reports(until) {}
         let due = self.actions.partition_point(|(at, ..)| *at < until);
         for (at, node, action) in self.actions.drain(..due) {
@@ -94,7 +94,7 @@ impl Cluster for FakeRemote {
         self.nodes.advance_to(until)
     }
 
-    fn act(&mut self, _: NodeId, action: Action) -> Result<(), ClusterError> {
+    fn act(&mut self, _: NodeId, action: Action) -> Result<(), Error> {
         panic!("{action:?} was not scheduled in advance")
     }
 
@@ -102,7 +102,7 @@ impl Cluster for FakeRemote {
         Some(self)
     }
 
-    fn schedule_action(&mut self, at: Time, node: NodeId, action: Action) -> Result<(), ClusterError> {
+    fn schedule_action(&mut self, at: Time, node: NodeId, action: Action) -> Result<(), Error> {
         assert!(at >= self.clock + ONE_WAY, "{action:?} was sent at {:?}, too late for {at:?}", self.clock);
         self.actions.push_back((at, node, action));
         Ok(())
@@ -113,11 +113,11 @@ impl Cluster for FakeRemote {
         self.nodes.drain_events(into);
     }
 
-    fn snapshot(&mut self) -> Result<CounterSnapshot, ClusterError> {
+    fn snapshot(&mut self) -> Result<CounterSnapshot, Error> {
         self.nodes.snapshot()
     }
 
-    fn inspect(&mut self, members: &[NodeId], writers: &[NodeId]) -> Result<Vec<Inspection>, ClusterError> {
+    fn inspect(&mut self, members: &[NodeId], writers: &[NodeId]) -> Result<Vec<Inspection>, Error> {
         self.nodes.inspect(members, writers)
     }
 }

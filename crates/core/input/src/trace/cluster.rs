@@ -2,15 +2,16 @@
 
 use std::{collections::HashMap, time::Duration};
 
-use rumormill_protocol::{Key, SHARED_KEY_PREFIX};
+use rumormill_protocol::{Error, Key, SHARED_KEY_PREFIX};
 use rumormill_scenario::{
     MembershipChange, TraceNode, TraceOutline, TraceValue, TraceWrite, ValueFile,
     limits::{FAULTS_MAX, KEYS_PER_NODE_MAX, NODES_MAX, STATE_BYTES_MAX},
 };
 
 use super::{
-    BadRow, check_limit,
+    check_limit,
     event::{Event, Operation},
+    node_is_down_error,
 };
 
 /// A run holds each write in memory until it has spread.
@@ -53,7 +54,7 @@ struct KeyState {
 
 impl TracedCluster {
     /// Adds an event to the outline. Returns it if it is a write that has to be replayed.
-    pub(super) fn apply(&mut self, event: Event) -> Result<Option<TraceWrite>, BadRow> {
+    pub(super) fn apply(&mut self, event: Event) -> Result<Option<TraceWrite>, Error> {
         if let Some(at) = event.at {
             self.advance(at);
         }
@@ -71,7 +72,7 @@ impl TracedCluster {
     }
 
     /// Makes a node one of the initial members, unless it is known.
-    pub(super) fn add_member(&mut self, name: &str) -> Result<(), BadRow> {
+    pub(super) fn add_member(&mut self, name: &str) -> Result<(), Error> {
         if !self.nodes.contains_key(name) {
             let node = self.take_node(name, false)?;
             self.nodes.insert(name.to_owned(), node);
@@ -93,16 +94,14 @@ impl TracedCluster {
     }
 
     /// Takes out or creates the node with this name, which must be down if it `joins`, and otherwise up.
-    fn take_node(&mut self, name: &str, joins: bool) -> Result<NodeState, BadRow> {
+    fn take_node(&mut self, name: &str, joins: bool) -> Result<NodeState, Error> {
         if let Some(node) = self.nodes.remove(name) {
             match (node.stopped_by, joins) {
                 (None, true) => {
-                    return Err(BadRow::new(
-                        format!("node {name:?} is already up"),
-                        "add a crash or leave first",
-                    ));
+                    return Err(Error::input(format!("node {name:?} is already up"))
+                        .hint("add a crash or leave first"));
                 }
-                (Some(_), false) => return Err(BadRow::node_is_down(name)),
+                (Some(_), false) => return Err(node_is_down_error(name)),
                 (Some(MembershipChange::Leave), true) => {}
                 _ => return Ok(node),
             }
@@ -117,7 +116,7 @@ impl TracedCluster {
         Ok(NodeState { index, stopped_by: None, keys: HashMap::new(), burst_bytes: 0 })
     }
 
-    fn change_membership(&mut self, node: &mut NodeState, change: MembershipChange) -> Result<(), BadRow> {
+    fn change_membership(&mut self, node: &mut NodeState, change: MembershipChange) -> Result<(), Error> {
         let outlined = &mut self.outline.nodes[node.index];
         let previous = outlined.last_write_at.max(outlined.last_change_at());
         let at =
@@ -135,7 +134,7 @@ impl TracedCluster {
         node: &mut NodeState,
         key: String,
         value: Option<TraceValue>,
-    ) -> Result<Option<TraceWrite>, BadRow> {
+    ) -> Result<Option<TraceWrite>, Error> {
         // Every key belongs to its node, so replace this prefix with a character that no other key has.
         let key =
             Key::from(key.strip_prefix(SHARED_KEY_PREFIX).map(|rest| format!("\x7f{rest}")).unwrap_or(key));
@@ -172,7 +171,7 @@ impl TracedCluster {
     }
 
     /// Tracks the size of the state, and returns the key's number.
-    fn store(&mut self, node: &mut NodeState, key: &Key, value: Option<&TraceValue>) -> Result<u32, BadRow> {
+    fn store(&mut self, node: &mut NodeState, key: &Key, value: Option<&TraceValue>) -> Result<u32, Error> {
         let outline = &mut self.outline;
         let number = node.keys.len() as u32;
         let state = node.keys.entry(key.clone()).or_insert_with(|| {
@@ -184,7 +183,9 @@ impl TracedCluster {
         let is_initial = outline.last_event_at.is_none();
         match value {
             Some(_) if is_initial && state.value_bytes > 0 => {
-                return Err(BadRow::new("the key already has an initial value", "give this write a time"));
+                return Err(
+                    Error::input("the key already has an initial value").hint("give this write a time")
+                );
             }
             Some(TraceValue::Recorded(value)) if is_initial => self.retained_bytes += value.len(),
             Some(TraceValue::Generated { .. }) => outline.has_generated_values = true,

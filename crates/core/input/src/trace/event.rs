@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use rumormill_protocol::{MAX_KEY_BYTES, parse_duration};
-use rumormill_scenario::{MembershipChange, TraceValue, shortened};
+use rumormill_protocol::{Error, MAX_KEY_BYTES, parse_duration, text::shortened};
+use rumormill_scenario::{MembershipChange, TraceValue};
 use serde::{Deserialize, Serialize};
 use time::{OffsetDateTime, format_description::well_known::Rfc3339};
 
-use super::{BadRow, rows::Row};
+use super::rows::Row;
 
 /// Numbers from here on are Unix timestamps, starting in September 2001.
 const TIMESTAMP_MIN: f64 = 1e9;
@@ -38,14 +38,14 @@ pub(super) enum Operation {
 }
 
 impl Event {
-    pub(super) fn parse(row: Row, line: u64, clock: &mut Clock) -> Result<Self, BadRow> {
+    pub(super) fn parse(row: Row, line: u64, clock: &mut Clock) -> Result<Self, Error> {
         let at = if row.time.0.is_empty() { None } else { Some(clock.advance(time(&row.time.0)?)?) };
         let node = name("node", row.node.0)?;
         let key = row.key.0;
 
         let operation = match (row.event.0.as_str(), value(&row.value.0, &row.bytes.0)?) {
             ("" | "write", None) => {
-                return Err(BadRow::new("the write has no value", "set `bytes` or a nonempty `value`"));
+                return Err(Error::input("the write has no value").hint("set `bytes` or a nonempty `value`"));
             }
             ("" | "write", value) | ("delete", value @ None) => Operation::Write(name("key", key)?, value),
             ("crash", None) if key.is_empty() => Operation::Membership(MembershipChange::Crash),
@@ -53,17 +53,17 @@ impl Event {
             ("join", None) if key.is_empty() => Operation::Membership(MembershipChange::Join),
             (event @ ("delete" | "crash" | "leave" | "join"), value) => {
                 let cell = if value.is_some() { "value" } else { "key" };
-                return Err(BadRow::new(format!("a {event} can't have a {cell}"), "leave it out"));
+                return Err(Error::input(format!("a {event} can't have a {cell}")).hint("leave it out"));
             }
             (event, _) => {
                 let problem = format!("unknown event {:?}", shortened(event));
-                return Err(BadRow::new(problem, "expected write, delete, crash, leave or join"));
+                return Err(Error::input(problem).hint("expected write, delete, crash, leave or join"));
             }
         };
 
         let may_be_initial = clock.first.is_none() && matches!(operation, Operation::Write(_, Some(_)));
         if at.is_none() && !may_be_initial {
-            return Err(BadRow::new("the row has no time", "only writes at the start may omit it"));
+            return Err(Error::input("the row has no time").hint("only writes at the start may omit it"));
         }
         Ok(Self { line, at, node, operation })
     }
@@ -81,17 +81,21 @@ pub(super) struct Clock {
 }
 
 impl Clock {
-    fn advance(&mut self, time: EventTime) -> Result<Duration, BadRow> {
+    fn advance(&mut self, time: EventTime) -> Result<Duration, Error> {
         let offset = match (*self.first.get_or_insert(time), time) {
             (EventTime::Offset(_), EventTime::Offset(offset)) => Some(offset),
             (EventTime::Timestamp(first), EventTime::Timestamp(now)) => now.checked_sub(first),
-            _ => return Err(BadRow::new("offsets and timestamps are mixed", "use one of them throughout")),
+            _ => {
+                return Err(
+                    Error::input("offsets and timestamps are mixed").hint("use one of them throughout")
+                );
+            }
         };
         let Some(offset) = offset.filter(|offset| *offset >= self.latest) else {
-            return Err(BadRow::new("time runs backwards", "sort the rows by time"));
+            return Err(Error::input("time runs backwards").hint("sort the rows by time"));
         };
         if offset.as_secs() > u32::MAX.into() {
-            return Err(BadRow::new("the trace lasts more than a century", "check the unit of `time`"));
+            return Err(Error::input("the trace lasts more than a century").hint("check the unit of `time`"));
         }
 
         self.latest = offset;
@@ -103,14 +107,14 @@ impl Clock {
     }
 }
 
-fn name(column: &str, text: String) -> Result<String, BadRow> {
+fn name(column: &str, text: String) -> Result<String, Error> {
     if text.is_empty() || text.len() > MAX_KEY_BYTES || text.contains(char::is_control) {
         return Err(invalid(column, &text, "expected 1 to 256 bytes without control characters"));
     }
     Ok(text)
 }
 
-fn value(text: &str, bytes: &str) -> Result<Option<TraceValue>, BadRow> {
+fn value(text: &str, bytes: &str) -> Result<Option<TraceValue>, Error> {
     let value = match (text, bytes) {
         ("", "") => return Ok(None),
         (_, "") => TraceValue::Recorded(text.as_bytes().into()),
@@ -119,12 +123,12 @@ fn value(text: &str, bytes: &str) -> Result<Option<TraceValue>, BadRow> {
             Ok(bytes @ 1..) => TraceValue::Generated { bytes },
             _ => return Err(invalid("bytes", bytes, "expected a positive integer")),
         },
-        _ => return Err(BadRow::new("both `value` and `bytes` are set", "remove one of them")),
+        _ => return Err(Error::input("both `value` and `bytes` are set").hint("remove one of them")),
     };
     Ok(Some(value))
 }
 
-fn time(text: &str) -> Result<EventTime, BadRow> {
+fn time(text: &str) -> Result<EventTime, Error> {
     let time = match text.parse::<f64>() {
         Ok(MILLISECOND_TIMESTAMP_MIN..) => {
             return Err(invalid("time", text, "convert Unix timestamps to seconds"));
@@ -152,6 +156,6 @@ fn exact_seconds(text: &str) -> Option<Duration> {
     }
 }
 
-fn invalid(column: &str, text: &str, hint: &'static str) -> BadRow {
-    BadRow::new(format!("invalid value {:?} for `{column}`", shortened(text)), hint)
+fn invalid(column: &str, text: &str, hint: &'static str) -> Error {
+    Error::input(format!("invalid value {:?} for `{column}`", shortened(text))).hint(hint)
 }

@@ -2,11 +2,13 @@
 
 use std::collections::{BTreeMap, HashMap};
 
+use rumormill_protocol::Error;
 use rumormill_scenario::{MembershipChange, TraceValue, ValueFile};
 
 use super::{
-    BadRow, check_limit,
+    check_limit,
     event::{Event, Operation},
+    node_is_down_error,
 };
 
 /// The approximate memory that a node or a key needs besides its name and value.
@@ -43,7 +45,7 @@ pub(super) enum Presence {
 
 impl History {
     /// Notes the node of an event, which was up before unless this is its join.
-    pub(super) fn mention(&mut self, event: &Event) -> Result<&mut Node, BadRow> {
+    pub(super) fn mention(&mut self, event: &Event) -> Result<&mut Node, Error> {
         check_limit(self.bytes, BYTES_MAX, "bytes of names and values")?;
         Ok(self.nodes.entry(event.node.clone()).or_insert_with(|| {
             self.bytes += ENTRY_BYTES + event.node.len();
@@ -53,13 +55,13 @@ impl History {
     }
 
     /// Applies an event, unless it is a write that `is_replayed`. Repeated crashes and joins do no harm here.
-    pub(super) fn fold(&mut self, event: Event, is_replayed: bool) -> Result<(), BadRow> {
+    pub(super) fn fold(&mut self, event: Event, is_replayed: bool) -> Result<(), Error> {
         let node = self.mention(&event)?;
         let mut added = 0;
         let mut removed = BTreeMap::new();
         match event.operation {
             Operation::Write(..) if node.presence != Presence::Up => {
-                return Err(BadRow::node_is_down(&event.node));
+                return Err(node_is_down_error(&event.node));
             }
             Operation::Write(..) if is_replayed => {}
             Operation::Write(key, value) => {
@@ -82,11 +84,11 @@ impl History {
     }
 
     /// Looks at an event of the measured phase, in which a node that is down can only join.
-    pub(super) fn anticipate(&mut self, event: &Event, has_keys: bool) -> Result<(), BadRow> {
+    pub(super) fn anticipate(&mut self, event: &Event, has_keys: bool) -> Result<(), Error> {
         let node = self.mention(event)?;
         node.presence = match node.presence {
             Presence::Crashed | Presence::Absent if !event.is_join() => {
-                return Err(BadRow::node_is_down(&event.node));
+                return Err(node_is_down_error(&event.node));
             }
             Presence::Crashed if has_keys => Presence::Restarting,
             Presence::Crashed | Presence::Absent => Presence::Joining,

@@ -2,11 +2,11 @@
 
 use std::io::{BufRead, Read};
 
-use rumormill_scenario::shortened;
+use rumormill_protocol::{Error, text::shortened};
 use serde::{Deserialize, Deserializer, de};
 use serde_json::value::RawValue;
 
-use super::{BadRow, check_limit};
+use super::check_limit;
 use crate::json::compact;
 
 /// Leaves room for escaping the largest value.
@@ -62,7 +62,7 @@ impl<R: BufRead> Rows<R> {
     }
 
     /// Returns the next row, or `None` at the end of the file.
-    pub(super) fn read(&mut self) -> Result<Option<Row>, BadRow> {
+    pub(super) fn read(&mut self) -> Result<Option<Row>, Error> {
         while let Some(text) = self.read_text()? {
             let text = text.trim_start_matches('\u{feff}').trim_end_matches(['\r', '\n']);
             match &self.format {
@@ -81,14 +81,14 @@ impl<R: BufRead> Rows<R> {
     }
 
     /// Reads one line, or several if a quoted CSV cell spans them.
-    fn read_text(&mut self) -> Result<Option<String>, BadRow> {
+    fn read_text(&mut self) -> Result<Option<String>, Error> {
         self.line = self.lines_read + 1;
         let mut file = self.file.by_ref().take(ROW_BYTES_MAX as u64 + 1);
         let mut text = String::new();
         let mut quotes = 0;
         loop {
             let length = file.read_line(&mut text).map_err(|error| {
-                BadRow::new(error, "expected UTF-8 text, or a complete gzip or zstd file")
+                Error::input(error.to_string()).hint("expected UTF-8 text, or a complete gzip or zstd file")
             })?;
             self.lines_read += 1;
             check_limit(text.len(), ROW_BYTES_MAX, "bytes in one row")?;
@@ -100,23 +100,25 @@ impl<R: BufRead> Rows<R> {
                 return Ok((length > 0).then_some(text));
             }
             if length == 0 {
-                return Err(BadRow::new("unclosed quote", "quote the cell, and double each quote inside it"));
+                return Err(
+                    Error::input("unclosed quote").hint("quote the cell, and double each quote inside it")
+                );
             }
         }
     }
 }
 
-fn json_row(text: &str) -> Result<Row, BadRow> {
+fn json_row(text: &str) -> Result<Row, Error> {
     let hint = "expected one JSON object per line, as `jq -c` prints them";
     if !text.trim_start().starts_with('{') {
-        return Err(BadRow::new("not an object", hint));
+        return Err(Error::input("not an object").hint(hint));
     }
 
     serde_json::from_str(text).map_err(|error| {
         let message = error.to_string();
         match message.strip_prefix("unknown field `").and_then(|rest| rest.split_once('`')) {
             Some((name, _)) => unknown_column(name),
-            None => BadRow::new(message.replace(" line 1 ", " "), hint),
+            None => Error::input(message.replace(" line 1 ", " ")).hint(hint),
         }
     })
 }
@@ -138,28 +140,26 @@ fn split(csv: &mut csv_core::Reader, text: &str) -> Vec<String> {
     cells
 }
 
-fn header(names: &[String]) -> Result<Vec<usize>, BadRow> {
+fn header(names: &[String]) -> Result<Vec<usize>, Error> {
     let mut columns = Vec::new();
     for name in names {
         let column = COLUMNS.iter().position(|known| known == name).ok_or_else(|| unknown_column(name))?;
         if columns.contains(&column) {
-            return Err(BadRow::new(format!("duplicate column {name:?}"), "remove one of them"));
+            return Err(Error::input(format!("duplicate column {name:?}")).hint("remove one of them"));
         }
         columns.push(column);
     }
     Ok(columns)
 }
 
-fn unknown_column(name: &str) -> BadRow {
-    BadRow::new(
-        format!("unknown column {:?}", shortened(name)),
-        "expected time, node, event, key, value or bytes",
-    )
+fn unknown_column(name: &str) -> Error {
+    Error::input(format!("unknown column {:?}", shortened(name)))
+        .hint("expected time, node, event, key, value or bytes")
 }
 
-fn csv_row(columns: &[usize], cells: Vec<String>) -> Result<Row, BadRow> {
+fn csv_row(columns: &[usize], cells: Vec<String>) -> Result<Row, Error> {
     if cells.len() > columns.len() {
-        return Err(BadRow::new("more cells than columns", "quote cells that contain commas"));
+        return Err(Error::input("more cells than columns").hint("quote cells that contain commas"));
     }
 
     let mut ordered: [Cell; COLUMNS.len()] = Default::default();

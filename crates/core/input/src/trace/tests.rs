@@ -1,4 +1,4 @@
-use std::time::Duration;
+use std::{io, time::Duration};
 
 use expect_test::expect_file;
 use flate2::{Compression, read::GzEncoder};
@@ -35,12 +35,12 @@ a,3,delete,status,,
 a,5,leave
 a,6,join"#;
 
-fn read(file: impl Read) -> Result<Trace, TraceError> {
+fn read(file: impl Read) -> Result<Trace, Error> {
     super::read(file, TraceWindow::default())
 }
 
 /// Reads rows that semicolons separate. The start, the warm-up and the duration are in seconds.
-fn window(rows: &str, seconds: [u64; 3]) -> Result<Trace, TraceError> {
+fn window(rows: &str, seconds: [u64; 3]) -> Result<Trace, Error> {
     let [from, warm_up, measure] = seconds.map(Duration::from_secs);
     let text = format!("time,node,event,key,bytes;{rows}").replace(';', "\n");
     super::read(text.as_bytes(), TraceWindow { from, warm_up, measure: Some(measure) })
@@ -93,7 +93,9 @@ fn what_precedes_a_window_becomes_its_state_and_membership() {
         [(0, 0), (5, 1)]
     );
     assert_eq!(trace.duration().as_secs(), 15);
-    assert!(matches!(window(&rows, [34, 5, 10]), Err(TraceError::NoEvents(0))));
+    assert!(
+        window(&rows, [34, 5, 10]).is_err_and(|error| error.to_string().contains("begins at `--from 0s`"))
+    );
 }
 
 #[test]

@@ -7,11 +7,11 @@
 
 use std::{mem, ops::Range, time::Duration};
 
-use rumormill_protocol::settings::DAY;
+use rumormill_protocol::{Error, settings::DAY};
 use rumormill_scenario::{MembershipChange, TraceOutline, TraceWindow, TraceWrite, WriteSource};
 
 use super::{
-    BadRow, Recording, TraceError,
+    Recording,
     cluster::TracedCluster,
     event::{Event, Operation},
     history::{History, Presence},
@@ -22,14 +22,17 @@ use super::{
 pub(super) fn select(
     recording: &Recording,
     window: TraceWindow,
-) -> Result<(TraceOutline, WriteSource), TraceError> {
+) -> Result<(TraceOutline, WriteSource), Error> {
     let Recording { is_workload, origin, last_event_at, .. } = *recording;
     let warm_up = if is_workload { window.warm_up } else { Duration::ZERO };
     let from = origin + window.from;
     let start = origin + window.from.saturating_sub(warm_up);
     let end = window.measure.map_or(Duration::MAX, |measure| start + warm_up + measure);
     if window.measure.is_none() && last_event_at >= start + Duration::from_millis(DAY) {
-        return Err(TraceError::TooLong(busiest_minute(recording)));
+        return Err(Error::input("it lasts more than a day, which is the limit for a run").hint(format!(
+            "choose a part of it, such as the busiest: `--from {}s --duration 2m`",
+            busiest_minute(recording)
+        )));
     }
 
     let mut history = if from == origin { History::default() } else { fold(recording, start, from..end)? };
@@ -58,7 +61,8 @@ pub(super) fn select(
 
     let mut outline = cluster.outline;
     if is_workload && outline.stored.keys == 0 {
-        return Err(TraceError::EmptyWindow);
+        return Err(Error::input("the chosen part has no writes and no state")
+            .hint("change `--from` or raise `--duration`"));
     }
     outline.omitted_keys = history.key_count();
     outline.starts_at = start - origin;
@@ -68,7 +72,7 @@ pub(super) fn select(
 }
 
 /// The state at `start`, and the membership when the measurement begins, because it can't change in a warm-up.
-fn fold(recording: &Recording, start: Duration, measured: Range<Duration>) -> Result<History, TraceError> {
+fn fold(recording: &Recording, start: Duration, measured: Range<Duration>) -> Result<History, Error> {
     let mut history = History::default();
     let mut has_events = false;
     for event in (recording.events)().take_while(|event| event.at < Some(measured.end)) {
@@ -80,7 +84,12 @@ fn fold(recording: &Recording, start: Duration, measured: Range<Duration>) -> Re
             history.fold(event, at >= Some(start)).map_err(at_line(line))?;
         }
     }
-    if has_events { Ok(history) } else { Err(TraceError::NoEvents(busiest_minute(recording))) }
+    if has_events {
+        Ok(history)
+    } else {
+        Err(Error::input("the chosen part has no events")
+            .hint(format!("the busiest part begins at `--from {}s`", busiest_minute(recording))))
+    }
 }
 
 /// The second in which the events of the busiest minute begin. Joins don't count.
@@ -100,7 +109,7 @@ fn busiest_minute(recording: &Recording) -> u64 {
 }
 
 /// Adds the members that the cluster lacks, and moves their keys to it.
-fn add_members(cluster: &mut TracedCluster, history: &mut History) -> Result<(), TraceError> {
+fn add_members(cluster: &mut TracedCluster, history: &mut History) -> Result<(), Error> {
     for (name, node) in history.members() {
         cluster.add_member(name).map_err(at_line(node.first_line))?;
         for (key, (line, value)) in mem::take(&mut node.keys) {
@@ -124,7 +133,7 @@ fn ongoing_outages(history: &mut History, from: Duration) -> Vec<Event> {
 }
 
 /// Event logs often begin by listing the members as joins.
-fn apply(cluster: &mut TracedCluster, event: Event, is_at_zero: bool) -> Result<Option<TraceWrite>, BadRow> {
+fn apply(cluster: &mut TracedCluster, event: Event, is_at_zero: bool) -> Result<Option<TraceWrite>, Error> {
     if is_at_zero && event.is_join() && cluster.is_up(&event.node) != Some(false) {
         cluster.add_member(&event.node).map(|()| None)
     } else {
@@ -132,6 +141,6 @@ fn apply(cluster: &mut TracedCluster, event: Event, is_at_zero: bool) -> Result<
     }
 }
 
-fn at_line(line: u64) -> impl Fn(BadRow) -> TraceError {
-    move |error| TraceError::AtLine(line, error)
+fn at_line(line: u64) -> impl Fn(Error) -> Error {
+    move |error| error.context(format!("line {line}"))
 }

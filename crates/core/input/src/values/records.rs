@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use rumormill_protocol::Value;
+use rumormill_protocol::{Error, Value};
 use rumormill_scenario::ValueFile;
 use serde::{
     Deserializer as _,
@@ -10,7 +10,7 @@ use serde::{
 };
 use serde_json::{Deserializer, value::RawValue};
 
-use super::ValuesError;
+use super::too_many_error;
 use crate::json::compact;
 
 /// How deep to search for the array of records. Each level parses its part of the document again.
@@ -20,14 +20,17 @@ const DEPTH_MAX: usize = 8;
 const OBVIOUS_FRACTION: f64 = 0.9;
 
 /// Returns the records of a JSON document or stream, or else the lines.
-pub(super) fn split(text: &str) -> Result<Vec<Value>, ValuesError> {
+pub(super) fn split(text: &str) -> Result<Vec<Value>, Error> {
     let stream = Deserializer::from_str(text).into_iter::<&RawValue>().take(ValueFile::COUNT_MAX + 1);
     let documents: Vec<&str> = match stream.map(|document| document.map(RawValue::get)).collect() {
         Ok(documents) => documents,
         // JSON Lines with extensions, such as Python's `NaN`.
         Err(_) if has_one_object_per_line(text) => Vec::new(),
-        Err(error) if starts_like_json(text) => return Err(ValuesError::InvalidJson(error)),
-        Err(_) if is_nested(text) => return Err(ValuesError::NestedText),
+        Err(error) if starts_like_json(text) => return Err(invalid_json_error(&error)),
+        Err(_) if is_nested(text) => {
+            return Err(Error::input("most lines are indented, so the records seem to span several lines")
+                .hint("convert them to JSON Lines, or pass a directory with one value per file"));
+        }
         Err(_) => Vec::new(),
     };
 
@@ -38,7 +41,11 @@ pub(super) fn split(text: &str) -> Result<Vec<Value>, ValuesError> {
         [document] if is_json => split_document(&compact(document)),
         [first, ..] if is_json && documents.len() != lines(text).count() => {
             if first.starts_with('[') || is_page(&compact(first)) {
-                return Err(ValuesError::SeveralArrays);
+                return Err(Error::input("the file has several JSON documents that each hold an array")
+                    .hint(
+                        "use `jq -c '.[]' FILE` or `jq -c '.NAME[]' FILE` if the elements are the records, \
+                         or `jq -c . FILE` if the documents are",
+                    ));
             }
             Ok(documents.iter().map(|document| compact(document).as_bytes().into()).collect())
         }
@@ -75,13 +82,16 @@ fn is_nested(text: &str) -> bool {
 }
 
 /// Returns the elements of the array that makes up most of a compact document.
-fn split_document(document: &str) -> Result<Vec<Value>, ValuesError> {
+fn split_document(document: &str) -> Result<Vec<Value>, Error> {
     let mut arrays = RecordArrays::default();
     arrays.search(document, 0)?;
 
     let bytes = arrays.largest.len();
     if bytes * 2 <= document.len() || (bytes as f64) < OBVIOUS_FRACTION * arrays.total_bytes as f64 {
-        return Err(ValuesError::AmbiguousJson);
+        return Err(Error::input("the JSON document has no single obvious array of records").hint(
+            "select an array with `jq -c '.NAME[]' FILE` or a map's records with `jq -c '.[]' FILE`, or \
+             pass a directory with one value per file",
+        ));
     }
 
     let records = children(arrays.largest)?.into_iter().map(unquote);
@@ -101,7 +111,7 @@ struct RecordArrays<'a> {
 }
 
 impl<'a> RecordArrays<'a> {
-    fn search(&mut self, json: &'a str, depth: usize) -> Result<(), ValuesError> {
+    fn search(&mut self, json: &'a str, depth: usize) -> Result<(), Error> {
         if depth > DEPTH_MAX || !json.starts_with(['{', '[']) {
             return Ok(());
         }
@@ -123,10 +133,10 @@ impl<'a> RecordArrays<'a> {
 }
 
 /// The text of each value in a valid JSON array or object.
-fn children(json: &str) -> Result<Vec<&str>, ValuesError> {
+fn children(json: &str) -> Result<Vec<&str>, Error> {
     Deserializer::from_str(json)
         .deserialize_any(BoundedChildren)
-        .map_err(|error| if error.is_data() { ValuesError::TooMany } else { ValuesError::InvalidJson(error) })
+        .map_err(|error| if error.is_data() { too_many_error() } else { invalid_json_error(&error) })
 }
 
 /// Stops at [`ValueFile::COUNT_MAX`], since a plain `Vec` or map would let a file allocate gigabytes.
@@ -163,6 +173,10 @@ impl<'a> Visitor<'a> for BoundedChildren {
     }
 }
 
+fn invalid_json_error(error: &serde_json::Error) -> Error {
+    Error::input(format!("invalid or truncated JSON: {error}"))
+        .hint("export it again, or keep the valid lines of a JSON Lines file with `jq -cR 'fromjson?' FILE`")
+}
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -210,14 +224,24 @@ mod tests {
             "[1, 2, 3]",
             &deep,
         ] {
-            assert!(matches!(split(text), Err(ValuesError::AmbiguousJson)), "{text}");
+            assert!(
+                split(text).is_err_and(|error| error.to_string().contains("no single obvious array")),
+                "{text}"
+            );
         }
         for text in ["[\n  {\"a\": 1},", r#"[{"a":1},{"a"#, "{\"a\":1}\n{\"a\":"] {
-            assert!(matches!(split(text), Err(ValuesError::InvalidJson(_))), "{text}");
+            assert!(split(text).is_err_and(|error| error.to_string().contains("truncated JSON")), "{text}");
         }
         for page in ["[{},{}]", r#"{"items": [{"id": 1}, {"id": 2}]}"#] {
-            assert!(matches!(split(&page.repeat(2)), Err(ValuesError::SeveralArrays)), "{page}");
+            assert!(
+                split(&page.repeat(2))
+                    .is_err_and(|error| error.to_string().contains("several JSON documents")),
+                "{page}"
+            );
         }
-        assert!(matches!(split("- id: 1\n  role: edge\n  port: 7000"), Err(ValuesError::NestedText)));
+        assert!(
+            split("- id: 1\n  role: edge\n  port: 7000")
+                .is_err_and(|error| error.to_string().contains("lines are indented"))
+        );
     }
 }

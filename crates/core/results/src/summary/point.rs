@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, fmt};
 
-use rumormill_protocol::Unit;
+use rumormill_protocol::{Error, Unit};
 use rumormill_scenario::Matrix;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -23,6 +23,11 @@ impl<K: Into<String>> FromIterator<(K, String)> for Point {
 }
 
 impl Point {
+    /// Names this point in an error, if there is a sweep.
+    pub fn locate(&self, error: Error) -> Error {
+        if *self == Self::default() { error } else { error.context(format!("at sweep point {self}")) }
+    }
+
     /// The point of each case. They appear in every output, so secrets and paths are replaced by their
     /// position in their list, as in `#2`.
     pub fn all(matrix: &Matrix) -> Vec<Self> {

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use rumormill_protocol::{Unit, units};
+use rumormill_protocol::{Error, Unit, units};
 use serde::{Deserialize, Serialize};
 
 use crate::{Metrics, Point, Row, Selector, Status, Threshold, Value, warning::is_clock_uncertainty};
@@ -146,14 +146,6 @@ pub(crate) fn evaluate(threshold: &Threshold, all: &[Threshold], rows: &mut [Row
     ThresholdResult::new(threshold, checks)
 }
 
-/// A threshold that applies to no row, and so could never fail.
-#[derive(Debug, thiserror::Error)]
-#[error("threshold `{threshold}` matches no rows\nhint: available selectors: {}", choices.join(", "))]
-pub struct UnmatchedSelector {
-    threshold: String,
-    choices: Vec<String>,
-}
-
 /// Checks that a threshold's selector matches at least one of these rows, given by their points and variants.
 ///
 /// # Errors
@@ -162,7 +154,7 @@ pub fn check_selector<'a>(
     threshold: &impl fmt::Display,
     selector: &Selector,
     rows: impl IntoIterator<Item = (&'a Point, &'a str)>,
-) -> Result<(), UnmatchedSelector> {
+) -> Result<(), Error> {
     let mut choices = Vec::new();
     let mut has_row = false;
     let mut unknown: Vec<_> = selector.0.iter().filter(|(key, _)| key != "variant").collect();
@@ -179,5 +171,6 @@ pub fn check_selector<'a>(
 
     choices.sort();
     choices.dedup();
-    Err(UnmatchedSelector { threshold: threshold.to_string(), choices })
+    Err(Error::input(format!("threshold `{threshold}` matches no rows"))
+        .hint(format!("available selectors: {}", choices.join(", "))))
 }

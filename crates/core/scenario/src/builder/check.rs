@@ -1,11 +1,12 @@
 //! Checks a layer one key at a time, so that an error can name the key and say what it expects.
 
+use rumormill_protocol::Error;
 use toml::{Table, Value};
 
 use crate::{
-    Protocols, ScenarioError, ScenarioKey, Shape, fault,
+    Protocols, ScenarioKey, Shape, fault,
     keys::{self, search::unknown_key_error},
-    paths,
+    paths::{self, invalid_value},
 };
 
 /// Checks and normalizes the table at `prefix`. Within a list, `entry` tracks the index of the current table.
@@ -14,7 +15,7 @@ pub(super) fn table(
     layer: &mut Table,
     protocols: &Protocols,
     entry: &mut Option<usize>,
-) -> Result<(), ScenarioError> {
+) -> Result<(), Error> {
     for (name, value) in layer {
         let path = paths::join(prefix, name);
         let key = keys::find(&path, protocols).ok_or_else(|| unknown_path_error(&path, value, protocols))?;
@@ -24,9 +25,8 @@ pub(super) fn table(
             (Shape::Table, Value::Table(inner)) => table(&path, inner, protocols, entry)?,
             (Shape::List(_), Value::Array(entries)) => list(key, entries, protocols, entry)?,
             (Shape::List(_), value @ Value::Table(_)) => {
-                let expected =
-                    format!("{}\nhint: in a file, write `[[{path}]]` instead of `[{path}]`", key.takes);
-                return Err(ScenarioError::invalid_value(&path, value, expected));
+                let hint = format!("in a file, write `[[{path}]]` instead of `[{path}]`");
+                return Err(invalid_value(&path, value, &key.takes).hint(hint));
             }
             // Lists can be long, and only serde reads their values, so skip the round trip.
             (Shape::Value, value)
@@ -43,12 +43,12 @@ fn list(
     entries: &mut [Value],
     protocols: &Protocols,
     entry: &mut Option<usize>,
-) -> Result<(), ScenarioError> {
+) -> Result<(), Error> {
     let required: Vec<_> = key.children().filter(|child| child.is_required).collect();
     for (index, value) in entries.iter_mut().enumerate() {
         *entry = Some(index);
         let Value::Table(own) = value else {
-            return Err(ScenarioError::invalid_value(&key.path, value, &key.takes));
+            return Err(invalid_value(&key.path, value, &key.takes));
         };
 
         table(&key.path, own, protocols, entry)?;
@@ -59,7 +59,7 @@ fn list(
             "fault" => fault::check(own)?,
             // A group must override something.
             "group" if own.len() == 1 => {
-                return Err(ScenarioError::invalid_value("group", value, &key.takes));
+                return Err(invalid_value("group", value, &key.takes));
             }
             _ => {}
         }
@@ -68,15 +68,15 @@ fn list(
     Ok(())
 }
 
-fn check_length(key: &ScenarioKey, value: &Value) -> Result<(), ScenarioError> {
+fn check_length(key: &ScenarioKey, value: &Value) -> Result<(), Error> {
     let entries = value.as_array().map_or(0, Vec::len);
     let Some(max) = key.entries_max.filter(|max| entries as u64 > *max) else { return Ok(()) };
     let problem = format!("has {entries} entries (the maximum is {max})");
-    Err(ScenarioError::conflict(&key.path, problem, "merge or remove some"))
+    Err(Error::conflict(&key.path, problem, "merge or remove some"))
 }
 
 /// Builds an unknown-key error, descending through single-entry tables to report the full dotted key.
-fn unknown_path_error(path: &str, value: &Value, protocols: &Protocols) -> ScenarioError {
+fn unknown_path_error(path: &str, value: &Value, protocols: &Protocols) -> Error {
     match value.as_table().map(|table| (table.len(), table.iter().next())) {
         Some((1, Some((name, inner)))) => unknown_path_error(&paths::join(path, name), inner, protocols),
         _ => unknown_key_error(path, path, protocols),

@@ -2,18 +2,17 @@
 
 use std::ops::Range;
 
+use rumormill_protocol::Error;
 use toml::{
     Value,
     de::{DeTable, DeValue},
 };
 
-use crate::ScenarioError;
-
 /// Attaches a line number to `error` if its key can be located. `entry` is its index within a list.
-pub(crate) fn with_location(text: &str, error: ScenarioError, entry: Option<usize>) -> ScenarioError {
-    let Some(span) = error.key().and_then(|key| span(text, key, entry)) else { return error };
+pub(crate) fn with_location(text: &str, error: Error, entry: Option<usize>) -> Error {
+    let Some(span) = error.key.as_deref().and_then(|key| span(text, key, entry)) else { return error };
     let before = text.get(..span.start).unwrap_or_default();
-    ScenarioError::AtLine { line: 1 + before.matches('\n').count(), error: Box::new(error) }
+    error.context(format!("line {}", 1 + before.matches('\n').count()))
 }
 
 /// The byte range of `key`, or of the innermost enclosing table if the key is missing.
@@ -60,17 +59,21 @@ fn names(path: &str) -> Vec<String> {
     names
 }
 
-pub(super) fn syntax_error(text: &str, error: &toml::de::Error) -> ScenarioError {
+pub(super) fn syntax_error(text: &str, error: &toml::de::Error) -> Error {
     let before = error.span().and_then(|span| text.get(..span.start)).unwrap_or_default();
     let line = 1 + before.matches('\n').count();
-    let mut problem = error.message().replace('\n', ", ");
+    let mut error = Error::input(error.message().replace('\n', ", "));
 
     let assignment = text.lines().nth(line - 1).and_then(|line| line.split_once('='));
     if let Some((key, value)) = assignment.filter(|(_, value)| is_unquoted_word(value.trim())) {
-        problem = format!("unquoted string\nhint: add quotes: `{} = \"{}\"`", key.trim(), value.trim());
+        error = Error::input("unquoted string").hint(format!(
+            "add quotes: `{} = \"{}\"`",
+            key.trim(),
+            value.trim()
+        ));
     }
 
-    ScenarioError::Syntax { line, problem }
+    error.context(format!("line {line}"))
 }
 
 /// Whether `value` looks like a string that is missing its quotes, such as `5s`.
@@ -82,7 +85,7 @@ fn is_unquoted_word(value: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use crate::{ScenarioError, testing};
+    use crate::testing;
 
     #[test]
     fn errors_are_reported_with_their_line() {
@@ -111,7 +114,7 @@ mod tests {
             ("[nodes]\nfanout = 3\n", 2),
         ] {
             let error = testing::builder().overlay(text).expect_err("an error");
-            assert!(matches!(error, ScenarioError::AtLine { line: at, .. } if at == line), "{text}: {error}");
+            assert!(error.message.starts_with(&format!("line {line}: ")), "{text}: {error}");
         }
     }
 }

@@ -1,7 +1,10 @@
 //! Turns the merged layers into a [`Scenario`], filling in the defaults that depend on other keys.
 
+use rumormill_protocol::Error;
+
 use crate::{
-    Boot, Clock, Fault, Scenario, ScenarioBuilder, ScenarioError, Trace,
+    Boot, Clock, Fault, Scenario, ScenarioBuilder, Trace,
+    paths::invalid_value,
     protocols::PRESET,
     rules,
     seeds::{self, Seeds},
@@ -14,7 +17,7 @@ impl ScenarioBuilder {
     ///
     /// # Errors
     /// If two settings contradict each other.
-    pub fn finish(mut self) -> Result<Scenario, ScenarioError> {
+    pub fn finish(mut self) -> Result<Scenario, Error> {
         self.clamp_default_size()?;
         let mut scenario: Scenario = self.explicit.clone().try_into().expect("every key was checked");
         scenario.workload.values = self.values();
@@ -73,7 +76,7 @@ impl ScenarioBuilder {
     }
 
     /// Rejects node settings and presets that no protocol of the matrix supports.
-    fn reject_unsupported_keys(&self, scenario: &Scenario) -> Result<(), ScenarioError> {
+    fn reject_unsupported_keys(&self, scenario: &Scenario) -> Result<(), Error> {
         let names = self.protocol_names();
         let protocols = names.iter().map(|name| self.protocols.find(name)).collect::<Result<Vec<_>, _>>()?;
         let groups = scenario.groups.iter().map(|group| ("group.node", &group.set));
@@ -83,7 +86,7 @@ impl ScenarioBuilder {
                 && let Some(key) = protocols.iter().find_map(|protocol| protocol.key(PRESET))
                 && protocols.iter().all(|protocol| protocol.preset(preset).is_none())
             {
-                return Err(ScenarioError::invalid_value(&key.path, preset, &key.takes));
+                return Err(invalid_value(&key.path, preset, &key.takes));
             }
 
             if let Some(name) = table.keys().find(|name| protocols.iter().all(|own| !own.accepts_key(name))) {
@@ -92,7 +95,7 @@ impl ScenarioBuilder {
                     [] => "remove it".to_owned(),
                     known => format!("remove it, or use one of: {}", known.join(", ")),
                 };
-                return Err(ScenarioError::conflict(&format!("{prefix}.{name}"), problem, &hint));
+                return Err(Error::conflict(&format!("{prefix}.{name}"), problem, hint));
             }
         }
         Ok(())

@@ -13,7 +13,7 @@ fn node(scenario: &Scenario) -> NodeSettings {
     scenario.node.get().cloned().expect("our own node")
 }
 
-fn rejection(layers: impl IntoIterator<Item = &'static str>) -> ScenarioError {
+fn rejection(layers: impl IntoIterator<Item = &'static str>) -> Error {
     let mut builder = testing::builder();
     for setting in layers {
         if let Err(error) = builder.set(setting) {
@@ -258,11 +258,11 @@ fn an_unknown_key_is_reported_with_the_most_similar_one() {
 
     let mut builder = testing::builder();
     let error = builder.overlay("[net]\nloss = 0.1\nlatency = \"1ms\"").expect_err("no such table");
-    assert!(matches!(error, ScenarioError::AtLine { line: 1, .. }), "{error}");
+    assert!(error.message.starts_with("line 1: "), "{error}");
     assert_eq!(testing::unknown_key(&error).0, "net");
 
     let error = builder.overlay("\"node.fanout\" = 3").expect_err("a quoted path is one key");
-    assert!(matches!(error, ScenarioError::AtLine { line: 1, .. }), "{error}");
+    assert!(error.message.starts_with("line 1: "), "{error}");
     assert_eq!(testing::unknown_key(&error), ("\"node.fanout\"", "node.fanout"));
 }
 
@@ -395,14 +395,17 @@ fn contradicting_settings_are_rejected() {
 #[test]
 fn syntax_errors_are_reported_with_their_line() {
     let error = testing::builder().overlay("seed = 1\nname = \n").expect_err("a value is missing");
-    assert!(matches!(error, ScenarioError::Syntax { line: 2, .. }), "{error}");
+    assert!(error.message.starts_with("line 2: "), "{error}");
 
     for setting in ["node.fanout", "=3", "node.=3", ".=", ""] {
-        assert!(matches!(testing::builder().set(setting), Err(ScenarioError::NotASetting(_))), "{setting}");
+        assert!(
+            testing::builder().set(setting).is_err_and(|error| error.to_string().contains("invalid setting")),
+            "{setting}"
+        );
     }
 
     let error = testing::builder().apply_preset("idel").expect_err("a typo");
-    assert!(matches!(error, ScenarioError::UnknownPreset { nearest: "idle", .. }), "{error}");
+    assert!(error.hints[0].starts_with("did you mean `idle`?"), "{error}");
 }
 
 #[test]
@@ -500,7 +503,7 @@ fn a_recurring_fault_needs_an_interval_and_a_duration() {
         (r#",timing="synchronized""#, "block", "fault.every"),
     ] {
         let error = error(keys, kind);
-        assert!(matches!(&error, ScenarioError::Missing { key, .. } if key == missing), "{error}");
+        assert!(error.message == format!("missing key `{missing}`"), "{error}");
     }
     for (keys, kind, key) in [
         (r#",every="5s",repeat_for="9s""#, "partition", "fault.every"),

@@ -1,7 +1,9 @@
 //! Finds keys by a word, or by a misspelled path.
 
+use rumormill_protocol::Error;
+
 use super::{FIXED, fixed};
-use crate::{Protocols, ScenarioError, ScenarioKey, Shape, paths};
+use crate::{Protocols, ScenarioKey, Shape, paths};
 
 /// Added to a suggestion's similarity score (0 to 1) if it is in the same table as the unknown key.
 const SAME_TABLE_BONUS: f64 = 0.25;
@@ -13,7 +15,7 @@ const OTHER_TABLE_SIMILARITY_MIN: f64 = 0.75;
 ///
 /// # Errors
 /// If nothing matches.
-pub fn search(word: &str, protocols: &Protocols) -> Result<Vec<ScenarioKey>, ScenarioError> {
+pub fn search(word: &str, protocols: &Protocols) -> Result<Vec<ScenarioKey>, Error> {
     let wanted = normalize(word.trim());
     let rank = |key: &ScenarioKey| {
         let is_described = |is_whole| texts(key).any(|text| has_word(text, &wanted, is_whole));
@@ -51,7 +53,7 @@ fn texts(key: &ScenarioKey) -> impl Iterator<Item = &str> {
 }
 
 /// The error for an unknown `path`, which the message calls `shown`.
-pub(crate) fn unknown_key_error(path: &str, shown: &str, protocols: &Protocols) -> ScenarioError {
+pub(crate) fn unknown_key_error(path: &str, shown: &str, protocols: &Protocols) -> Error {
     let nearest = nearest(path, protocols);
 
     // Users often guess a synonym that edit distance can't match, so list the keys of a small table.
@@ -61,7 +63,8 @@ pub(crate) fn unknown_key_error(path: &str, shown: &str, protocols: &Protocols) 
         let names: Vec<_> = table.children().map(ScenarioKey::name).collect();
         format!(" Valid keys in `{}`: {}", table.header(), names.join(", "))
     });
-    ScenarioError::UnknownKey { key: shown.to_owned(), nearest, siblings: siblings.unwrap_or_default() }
+    let hint = format!("did you mean `{nearest}`?{}", siblings.unwrap_or_default());
+    Error::input(format!("unknown key `{shown}`")).hint(hint).with_key(shown)
 }
 
 /// Suggests the key closest to `path`, including one with the right name in another table. The keys of a

@@ -1,11 +1,13 @@
 //! Parses the axes of `[matrix]`.
 
+use rumormill_protocol::Error;
 use toml::{Table, Value};
 
 use crate::{
-    Protocols, ScenarioError, ScenarioKey, Shape,
+    Protocols, ScenarioKey, Shape,
     keys::{self, search::unknown_key_error},
-    paths, regions, trace,
+    paths::{self, invalid_value},
+    regions, trace,
     workload::named,
 };
 
@@ -21,13 +23,8 @@ pub(crate) struct Axis {
 
 impl Axis {
     /// Checks one key's list of values. Errors call the key `shown`.
-    pub(crate) fn new(
-        path: &str,
-        shown: &str,
-        list: &Value,
-        protocols: &Protocols,
-    ) -> Result<Self, ScenarioError> {
-        let conflict = |problem, hint| Err(ScenarioError::conflict(shown, problem, hint));
+    pub(crate) fn new(path: &str, shown: &str, list: &Value, protocols: &Protocols) -> Result<Self, Error> {
+        let conflict = |problem, hint| Err(Error::conflict(shown, problem, hint));
         let path = full_path(path, shown, protocols)?;
         let field = paths::without_index(&path);
         let key = keys::find(&field, protocols).ok_or_else(|| unknown_key_error(&field, shown, protocols))?;
@@ -37,7 +34,7 @@ impl Axis {
 
         let Some(list) = list.as_array().filter(|list| (1..=VALUES_MAX).contains(&list.len())) else {
             let expected = format!("a list of 1 to {VALUES_MAX} values, each {}", key.takes);
-            return Err(ScenarioError::invalid_value(shown, list, expected));
+            return Err(invalid_value(shown, list, expected));
         };
 
         let mut values = Vec::new();
@@ -81,7 +78,7 @@ fn why_not_swept(path: &str, key: &ScenarioKey) -> Option<&'static str> {
 }
 
 /// Expands an abbreviated key, such as `nodes`.
-fn full_path(path: &str, shown: &str, protocols: &Protocols) -> Result<String, ScenarioError> {
+fn full_path(path: &str, shown: &str, protocols: &Protocols) -> Result<String, Error> {
     if path.contains('.') || keys::fixed(path).is_some() {
         return Ok(path.to_owned());
     }
@@ -92,14 +89,14 @@ fn full_path(path: &str, shown: &str, protocols: &Protocols) -> Result<String, S
     candidates.dedup_by(|key, other| key.path == other.path);
     if let [first, second, ..] = &candidates[..] {
         let problem = format!("is ambiguous between `{}` and `{}`", first.path, second.path);
-        return Err(ScenarioError::conflict(shown, problem, "use the full dotted path, in quotes"));
+        return Err(Error::conflict(shown, problem, "use the full dotted path, in quotes"));
     }
     Ok(candidates.pop().map_or_else(|| path.to_owned(), |key| key.path))
 }
 
 /// Adds the keys of a `[matrix]` table. A key can be a quoted dotted path, a nested table, or the last part
 /// of a path if that is unique.
-pub(crate) fn merge(axes: &mut Vec<Axis>, matrix: Table, protocols: &Protocols) -> Result<(), ScenarioError> {
+pub(crate) fn merge(axes: &mut Vec<Axis>, matrix: Table, protocols: &Protocols) -> Result<(), Error> {
     let mut added = Vec::new();
     add_axes(&mut added, "", matrix, protocols)?;
     axes.retain(|axis| !added.iter().any(|other| other.has_key(&axis.key)));
@@ -107,12 +104,7 @@ pub(crate) fn merge(axes: &mut Vec<Axis>, matrix: Table, protocols: &Protocols) 
     Ok(())
 }
 
-fn add_axes(
-    added: &mut Vec<Axis>,
-    prefix: &str,
-    table: Table,
-    protocols: &Protocols,
-) -> Result<(), ScenarioError> {
+fn add_axes(added: &mut Vec<Axis>, prefix: &str, table: Table, protocols: &Protocols) -> Result<(), Error> {
     for (name, value) in table {
         let path = if prefix.is_empty() { name } else { format!("{prefix}.{name}") };
         if let Value::Table(inner) = value {
@@ -124,7 +116,7 @@ fn add_axes(
         let axis = Axis::new(&path, &shown, &value, protocols)?;
         if added.iter().any(|other| other.has_key(&axis.key)) {
             let problem = format!("is a duplicate of `{}`", axis.key);
-            return Err(ScenarioError::conflict(&shown, problem, "list each key only once"));
+            return Err(Error::conflict(&shown, problem, "list each key only once"));
         }
         added.push(axis);
     }

@@ -3,12 +3,12 @@
 use std::{collections::BTreeSet, ops::Range, time::Duration};
 
 use humantime::format_duration;
-use rumormill_protocol::NodeId;
+use rumormill_protocol::{Error, NodeId};
 
 use super::conflict;
 use crate::{
-    Fault, FaultKind, FaultSettings, Phases, PlannedFault, RecurrenceTiming, Scenario, ScenarioError,
-    limits::FAULTS_MAX, trace,
+    Fault, FaultKind, FaultSettings, Phases, PlannedFault, RecurrenceTiming, Scenario, limits::FAULTS_MAX,
+    trace,
 };
 
 /// Limit on rekeyed nodes, because each one changes connectivity across the whole cluster.
@@ -21,7 +21,7 @@ const PERIODS_MAX: f64 = 1e6;
 const SEPARATE_OUTAGES_MAX: f64 = 100.0;
 
 /// Checks rules that do not depend on the selected nodes.
-pub(super) fn check(scenario: &Scenario) -> Result<(), ScenarioError> {
+pub(super) fn check(scenario: &Scenario) -> Result<(), Error> {
     let nodes = scenario.cluster.nodes;
     fault_lead_time(&scenario.phases)?;
     check_fault_count(scenario)?;
@@ -45,7 +45,7 @@ pub(super) fn check(scenario: &Scenario) -> Result<(), ScenarioError> {
 }
 
 /// Checks that at least one node is up at all times.
-fn check_outages(faults: &[Fault], nodes: usize) -> Result<(), ScenarioError> {
+fn check_outages(faults: &[Fault], nodes: usize) -> Result<(), Error> {
     let mut changes = Vec::new();
     for fault in faults.iter().filter(|fault| fault.kind.stops_nodes()) {
         let count = down_at_once(fault, nodes).min(nodes) as i64;
@@ -65,7 +65,7 @@ fn check_outages(faults: &[Fault], nodes: usize) -> Result<(), ScenarioError> {
 }
 
 /// Checks that some node is always up, counting the events of a trace.
-fn check_trace_outages(scenario: &Scenario) -> Result<(), ScenarioError> {
+fn check_trace_outages(scenario: &Scenario) -> Result<(), Error> {
     if scenario.workload.trace.is_none() {
         return Ok(());
     }
@@ -96,7 +96,7 @@ fn first_total_outage(nodes: usize, mut changes: Vec<(Duration, i64)>) -> Option
     })
 }
 
-fn fault_lead_time(phases: &Phases) -> Result<(), ScenarioError> {
+fn fault_lead_time(phases: &Phases) -> Result<(), Error> {
     if phases.fault_lead_time > phases.warm_up {
         let fault_lead_time = format_duration(phases.fault_lead_time);
         let warm_up = format_duration(phases.warm_up);
@@ -107,7 +107,7 @@ fn fault_lead_time(phases: &Phases) -> Result<(), ScenarioError> {
 }
 
 /// Checks the number of faults. A fault with `over` counts once for each of its nodes.
-fn check_fault_count(scenario: &Scenario) -> Result<(), ScenarioError> {
+fn check_fault_count(scenario: &Scenario) -> Result<(), Error> {
     if scenario.faults.len() > FAULTS_MAX {
         let problem = format!("has {} entries (the maximum is {FAULTS_MAX})", scenario.faults.len());
         return conflict("fault", problem, "combine entries, since one fault can target several nodes");
@@ -126,7 +126,7 @@ fn check_fault_count(scenario: &Scenario) -> Result<(), ScenarioError> {
 }
 
 /// Checks that the fault starts before the measured phase ends, and that no node joins before it begins.
-fn check_times(fault: &Fault, phases: &Phases) -> Result<(), ScenarioError> {
+fn check_times(fault: &Fault, phases: &Phases) -> Result<(), Error> {
     // Fault times are relative to `fault_lead_time` before the measured phase.
     let end = phases.fault_lead_time + phases.measure;
     let at = format_duration(fault.at);
@@ -151,7 +151,7 @@ fn check_times(fault: &Fault, phases: &Phases) -> Result<(), ScenarioError> {
     Ok(())
 }
 
-fn check_key_count(rekey: &Fault, nodes: usize) -> Result<(), ScenarioError> {
+fn check_key_count(rekey: &Fault, nodes: usize) -> Result<(), Error> {
     let count = rekey.nodes.count(nodes);
     if count > REKEYED_MAX {
         let problem = format!("rekeys {count} nodes (the maximum is {REKEYED_MAX})");
@@ -161,7 +161,7 @@ fn check_key_count(rekey: &Fault, nodes: usize) -> Result<(), ScenarioError> {
 }
 
 /// Adds the fault's listed nodes to `taken`, rejecting duplicates and nonexistent IDs.
-fn listed_nodes(fault: &Fault, nodes: usize, taken: &mut BTreeSet<NodeId>) -> Result<(), ScenarioError> {
+fn listed_nodes(fault: &Fault, nodes: usize, taken: &mut BTreeSet<NodeId>) -> Result<(), Error> {
     for id in fault.listed_nodes().unwrap_or_default() {
         if id.index() >= nodes {
             let problem = format!("contains node {}, which does not exist", id.0);
@@ -207,7 +207,7 @@ fn down_at_once(fault: &Fault, nodes: usize) -> usize {
 }
 
 /// Checks a recurring fault.
-fn recurrence(fault: &Fault, nodes: usize) -> Result<(), ScenarioError> {
+fn recurrence(fault: &Fault, nodes: usize) -> Result<(), Error> {
     let &FaultSettings { every, repeat_for, timing, .. } = &fault.settings;
     if !fault.recurs() {
         return Ok(());
@@ -254,7 +254,7 @@ fn recurrence(fault: &Fault, nodes: usize) -> Result<(), ScenarioError> {
 }
 
 /// Checks rules that depend on the selected nodes.
-pub(super) fn check_planned(scenario: &Scenario) -> Result<(), ScenarioError> {
+pub(super) fn check_planned(scenario: &Scenario) -> Result<(), Error> {
     writers(scenario)?;
     check_trace_outages(scenario)?;
 
@@ -277,7 +277,7 @@ pub(super) fn check_planned(scenario: &Scenario) -> Result<(), ScenarioError> {
 }
 
 /// Checks that every node with a scheduled write is up at that time.
-fn writers(scenario: &Scenario) -> Result<(), ScenarioError> {
+fn writers(scenario: &Scenario) -> Result<(), Error> {
     for write in &scenario.writes {
         let Some(node) = write.node else { continue };
         if scenario.plan.leaves.iter().any(|&(at, leaver)| leaver == node && at <= write.at) {
@@ -299,7 +299,7 @@ fn writers(scenario: &Scenario) -> Result<(), ScenarioError> {
 }
 
 /// Checks that all nodes of a pause or block are up. A recurring fault needs them for its whole duration.
-fn check_suspended_nodes(fault: &PlannedFault, all: &[PlannedFault]) -> Result<(), ScenarioError> {
+fn check_suspended_nodes(fault: &PlannedFault, all: &[PlannedFault]) -> Result<(), Error> {
     let duration =
         fault.recurrence.as_ref().map_or(Duration::from_nanos(1), |recurrence| recurrence.repeat_for);
     let needed = fault.at..fault.at + duration;

@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use humantime::format_duration;
-use rumormill_protocol::parse_duration;
+use rumormill_protocol::{Error, parse_duration};
 
 use super::{FROM_KEY, KEY, Trace, TraceWindow};
 use crate::{
-    Scenario, ScenarioBuilder, ScenarioError,
+    Scenario, ScenarioBuilder,
     workload::{
         rate, sizes,
         values::{self, other_file_error},
@@ -55,7 +55,7 @@ impl ScenarioBuilder {
     ///
     /// # Errors
     /// If an earlier layer requires a file with a different hash.
-    pub fn set_trace(&mut self, trace: Trace) -> Result<(), ScenarioError> {
+    pub fn set_trace(&mut self, trace: Trace) -> Result<(), Error> {
         if let Some(named) = self.values_of(KEY).iter().find(|named| **named != trace.sha256) {
             return Err(other_file_error(KEY, named, &trace.sha256));
         }
@@ -74,10 +74,9 @@ impl ScenarioBuilder {
     }
 
     /// Attaches the trace, and applies the defaults that it implies.
-    pub(crate) fn resolve_trace(&self, scenario: &mut Scenario) -> Result<(), ScenarioError> {
+    pub(crate) fn resolve_trace(&self, scenario: &mut Scenario) -> Result<(), Error> {
         let Some(named) = &scenario.workload.trace else {
-            let error =
-                || ScenarioError::conflict(FROM_KEY, "is set without a trace".to_owned(), "add `--trace`");
+            let error = || Error::conflict(FROM_KEY, "is set without a trace", "add `--trace`");
             return scenario.workload.trace_from.map_or(Ok(()), |_| Err(error()));
         };
         let Some(mut trace) = self.trace.clone().filter(|trace| trace.sha256 == named.sha256) else {
@@ -88,14 +87,14 @@ impl ScenarioBuilder {
         scenario.cluster.nodes = self.nodes().unwrap_or(nodes);
         if scenario.cluster.nodes < nodes.max(2) {
             let problem = format!("must be at least {}, and the trace starts with {nodes}", nodes.max(2));
-            return Err(ScenarioError::conflict("cluster.nodes", problem, "raise it with `--nodes`"));
+            return Err(Error::conflict("cluster.nodes", problem, "raise it with `--nodes`"));
         }
 
         if trace.is_workload() {
             let file = scenario.workload.values.file().map(|_| values::KEY);
             if let Some(key) = SUPPLIED_KEYS.into_iter().find(|key| self.get(key).is_some()).or(file) {
                 let problem = "is set, but the trace supplies the state and all writes".to_owned();
-                return Err(ScenarioError::conflict(key, problem, "remove it, or the option that sets it"));
+                return Err(Error::conflict(key, problem, "remove it, or the option that sets it"));
             }
             scenario.adopt_workload(&mut trace)?;
         }
@@ -105,7 +104,7 @@ impl ScenarioBuilder {
 }
 
 impl Scenario {
-    fn adopt_workload(&mut self, trace: &mut Trace) -> Result<(), ScenarioError> {
+    fn adopt_workload(&mut self, trace: &mut Trace) -> Result<(), Error> {
         let from = self.workload.trace_from.unwrap_or_default();
         let available = from.saturating_sub(trace.outline.starts_at);
         if !std::mem::replace(&mut self.has_fixed_warm_up, true) {
@@ -119,15 +118,11 @@ impl Scenario {
                 format_duration(trace.warm_up),
                 format_duration(available)
             );
-            return Err(ScenarioError::conflict(
-                "phases.warm_up",
-                problem,
-                "set it to that value, or remove it",
-            ));
+            return Err(Error::conflict("phases.warm_up", problem, "set it to that value, or remove it"));
         }
         if trace.outline.cut_at.or(trace.outline.last_event_at).is_some_and(|at| at < trace.warm_up) {
             let problem = format!("is {}, which covers the whole trace", format_duration(trace.warm_up));
-            return Err(ScenarioError::conflict("phases.warm_up", problem, "shorten it"));
+            return Err(Error::conflict("phases.warm_up", problem, "shorten it"));
         }
         if self.phases.measure.is_zero() {
             self.phases.measure = trace.duration().saturating_sub(trace.warm_up);
@@ -144,7 +139,7 @@ impl Scenario {
     }
 
     /// Checks that the phases suit the trace.
-    pub(crate) fn check_trace_duration(&self) -> Result<(), ScenarioError> {
+    pub(crate) fn check_trace_duration(&self) -> Result<(), Error> {
         let Some(trace) = &self.workload.trace else { return Ok(()) };
         let measure = self.phases.measure;
         let first_change =
@@ -163,6 +158,6 @@ impl Scenario {
         } else {
             return Ok(());
         };
-        Err(ScenarioError::conflict(KEY, problem, hint))
+        Err(Error::conflict(KEY, problem, hint))
     }
 }

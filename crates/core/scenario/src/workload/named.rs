@@ -1,11 +1,14 @@
 //! Built-in workloads modeled on real applications, selected by `workload.name`.
 
-use rumormill_protocol::settings::{Syntax, choice_schema};
+use rumormill_protocol::{
+    Error,
+    settings::{Syntax, choice_schema},
+};
 use schemars::Schema;
 use toml::Value;
 
 use super::{rate, sizes, values, writers};
-use crate::{ScenarioBuilder, ScenarioError, preset};
+use crate::{ScenarioBuilder, preset};
 
 /// Embeds a file from `scenarios/workloads/`.
 macro_rules! workload {
@@ -61,7 +64,7 @@ fn text(name: &Value) -> Option<&'static str> {
 
 impl ScenarioBuilder {
     /// Replaces the workload of the current layers with the named one.
-    pub(crate) fn apply_workload(&mut self, name: &Value) -> Result<(), ScenarioError> {
+    pub(crate) fn apply_workload(&mut self, name: &Value) -> Result<(), Error> {
         let text = text(name).expect("the layer was checked");
         for path in RESET_KEYS {
             self.remove(path);

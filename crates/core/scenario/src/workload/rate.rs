@@ -3,14 +3,14 @@
 use std::time::Duration;
 
 use rumormill_protocol::{
-    parse_duration, parse_number,
+    Error, parse_duration, parse_number,
     settings::{Syntax, value_schema},
     units,
 };
 use schemars::Schema;
 use toml::Value;
 
-use crate::{Scenario, ScenarioError, WRITES_PER_SECOND_MAX};
+use crate::{Scenario, WRITES_PER_SECOND_MAX};
 
 pub(crate) const KEY: &str = "workload.writes_per_second";
 
@@ -79,7 +79,7 @@ pub(crate) fn is_per_node(value: &Value) -> bool {
 
 impl Scenario {
     /// Converts a validated per-node rate to the cluster-wide rate.
-    pub(crate) fn resolve_rate(&mut self, value: Option<&Value>) -> Result<(), ScenarioError> {
+    pub(crate) fn resolve_rate(&mut self, value: Option<&Value>) -> Result<(), Error> {
         let Some(value) = value.filter(|value| is_per_node(value)) else { return Ok(()) };
         let writers = self.workload.writers.count(self.cluster.nodes);
         self.workload.writes_per_second *= writers as f64;
@@ -93,6 +93,6 @@ impl Scenario {
             units::count(self.workload.writes_per_second.ceil() as u64),
             units::count(WRITES_PER_SECOND_MAX as u64)
         );
-        Err(ScenarioError::conflict(KEY, problem, "lower the rate or `workload.writers`"))
+        Err(Error::conflict(KEY, problem, "lower the rate or `workload.writers`"))
     }
 }

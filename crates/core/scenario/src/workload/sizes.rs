@@ -1,11 +1,11 @@
 //! Derives value and state sizes from each other, and checks them against protocol limits.
 
-use rumormill_protocol::{MAX_VALUE_BYTES, ProtocolCapabilities, units};
+use rumormill_protocol::{Error, MAX_VALUE_BYTES, ProtocolCapabilities, units};
 use serde::{Deserialize, Serialize};
 use toml::{Table, Value};
 
 use super::values;
-use crate::{Scenario, ScenarioBuilder, ScenarioError, limits::KEYS_PER_NODE_MAX, paths, trace};
+use crate::{Scenario, ScenarioBuilder, limits::KEYS_PER_NODE_MAX, paths, trace};
 
 pub(crate) const VALUE_BYTES: &str = "cluster.value_bytes";
 pub(crate) const WRITE_BYTES: &str = "workload.write_bytes";
@@ -30,7 +30,7 @@ impl ScenarioBuilder {
     ///
     /// # Errors
     /// If `bytes` is out of range.
-    pub fn set_default_size(&mut self, bytes: usize) -> Result<(), ScenarioError> {
+    pub fn set_default_size(&mut self, bytes: usize) -> Result<(), Error> {
         self.set(&format!("{WRITE_BYTES}={bytes}"))?;
         self.has_default_size = true;
         Ok(())
@@ -51,7 +51,7 @@ impl ScenarioBuilder {
     }
 
     /// Removes earlier size settings that `layer` supersedes.
-    pub(crate) fn remove_replaced_sizes(&mut self, layer: &Table) -> Result<(), ScenarioError> {
+    pub(crate) fn remove_replaced_sizes(&mut self, layer: &Table) -> Result<(), Error> {
         let has = |path| paths::get(layer, path).is_some();
         let has_file = paths::get(layer, values::KEY).is_some_and(Value::is_table);
         if has_file || self.has_default_size && (has(VALUE_BYTES) || has(WRITE_BYTES)) {
@@ -72,7 +72,7 @@ impl ScenarioBuilder {
     }
 
     /// Clamps a preset's or built-in workload's value size to what all selected protocols accept.
-    pub(crate) fn clamp_default_size(&mut self) -> Result<(), ScenarioError> {
+    pub(crate) fn clamp_default_size(&mut self) -> Result<(), Error> {
         self.default_size_limit().map_or(Ok(()), |limit| self.set_default_size(limit.bytes))
     }
 
@@ -95,7 +95,7 @@ impl ScenarioBuilder {
     }
 
     /// Fills in the derived sizes and validates them.
-    pub(crate) fn complete_sizes(&self, scenario: &mut Scenario) -> Result<(), ScenarioError> {
+    pub(crate) fn complete_sizes(&self, scenario: &mut Scenario) -> Result<(), Error> {
         if scenario.traced_workload().is_some() {
             return self.reject_long_values(scenario);
         }
@@ -118,16 +118,16 @@ impl ScenarioBuilder {
         self.reject_long_values(scenario)
     }
 
-    fn reject_sizes_with_file(&self, scenario: &Scenario) -> Result<(), ScenarioError> {
+    fn reject_sizes_with_file(&self, scenario: &Scenario) -> Result<(), Error> {
         let common = [WRITE_BYTES, VALUE_BYTES].into_iter().find_map(|path| Some((path, self.size(path)?)));
         let fixed = scenario.writes.iter().find_map(|write| Some(("write.bytes", write.bytes?)));
         let Some((key, bytes)) = common.or(fixed) else { return Ok(()) };
         let problem = format!("is {bytes}, but value sizes come from the `--values` file");
-        Err(ScenarioError::conflict(key, problem, "remove it, or use `--values json` or `--values random`"))
+        Err(Error::conflict(key, problem, "remove it, or use `--values json` or `--values random`"))
     }
 
     /// Rejects values that are too large for any selected protocol.
-    fn reject_long_values(&self, scenario: &Scenario) -> Result<(), ScenarioError> {
+    fn reject_long_values(&self, scenario: &Scenario) -> Result<(), Error> {
         let cluster = &scenario.cluster;
         let mut sizes = Vec::new();
         sizes.extend(scenario.longest_write().zip(self.size_limit(|_| true)));
@@ -145,17 +145,15 @@ impl ScenarioBuilder {
         let limit = format!("{protocol} accepts at most {most} bytes{cause}");
         let contains = format!("contains values of up to {bytes} bytes, but {limit}");
         Err(match key {
-            trace::KEY => ScenarioError::conflict(key, contains, "remove the oversized values"),
+            trace::KEY => Error::conflict(key, contains, "remove the oversized values"),
             values::KEY => {
                 let hint =
                     "remove the oversized values, or split them into records with `jq -c '.NAME[]' FILE`";
-                ScenarioError::conflict(key, contains, hint)
+                Error::conflict(key, contains, hint)
             }
-            _ => ScenarioError::conflict(
-                key,
-                format!("is {bytes}, but {limit}"),
-                &format!("set it to {most} or less"),
-            ),
+            _ => {
+                Error::conflict(key, format!("is {bytes}, but {limit}"), format!("set it to {most} or less"))
+            }
         })
     }
 
@@ -171,16 +169,12 @@ impl ScenarioBuilder {
     }
 }
 
-pub(crate) fn two_state_sizes_error() -> ScenarioError {
-    ScenarioError::conflict(
-        STATE_BYTES,
-        format!("cannot be used with `{KEYS_PER_NODE}`"),
-        "remove one of them",
-    )
+pub(crate) fn two_state_sizes_error() -> Error {
+    Error::conflict(STATE_BYTES, format!("cannot be used with `{KEYS_PER_NODE}`"), "remove one of them")
 }
 
 /// The key count that best approximates `state_bytes` per node.
-fn keys(state_bytes: usize, constant_bytes: usize, mean_bytes: f64) -> Result<usize, ScenarioError> {
+fn keys(state_bytes: usize, constant_bytes: usize, mean_bytes: f64) -> Result<usize, Error> {
     let keys = (state_bytes.saturating_sub(constant_bytes) as f64 / mean_bytes).round() as usize;
     let size = units::bytes(mean_bytes);
 
@@ -202,7 +196,7 @@ fn keys(state_bytes: usize, constant_bytes: usize, mean_bytes: f64) -> Result<us
         return Ok(keys);
     };
 
-    Err(ScenarioError::conflict(STATE_BYTES, format!("is {state_bytes}, {problem}"), hint))
+    Err(Error::conflict(STATE_BYTES, format!("is {state_bytes}, {problem}"), hint))
 }
 
 /// The total state across all nodes, including those that join later.

@@ -3,10 +3,11 @@
 use std::time::Duration;
 
 use expect_test::expect;
+use rumormill_protocol::Error;
 
-use crate::{Scenario, ScenarioBuilder, ScenarioError, ValueFile, Values, testing};
+use crate::{Scenario, ScenarioBuilder, ValueFile, Values, testing};
 
-fn builder(preset: &str, settings: &[&str]) -> Result<ScenarioBuilder, ScenarioError> {
+fn builder(preset: &str, settings: &[&str]) -> Result<ScenarioBuilder, Error> {
     let mut builder = testing::preset(preset);
     for setting in settings {
         builder.set(setting)?;

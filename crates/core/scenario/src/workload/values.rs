@@ -5,12 +5,12 @@
 
 use std::sync::Arc;
 
-use rumormill_protocol::settings::Syntax;
+use rumormill_protocol::{Error, settings::Syntax};
 use schemars::{Schema, json_schema};
 use serde::{Deserialize, Serialize};
 use toml::Value;
 
-use crate::{ScenarioBuilder, ScenarioError, limits::WRITE_BYTES_MAX};
+use crate::{ScenarioBuilder, limits::WRITE_BYTES_MAX};
 
 pub(crate) const KEY: &str = "workload.values";
 
@@ -60,7 +60,7 @@ impl Values {
     ///
     /// # Errors
     /// If the scenario refers to a values file that wasn't provided.
-    pub fn require_content(&self) -> Result<(), ScenarioError> {
+    pub fn require_content(&self) -> Result<(), Error> {
         let Some(file) = self.file().filter(|file| file.content.is_none()) else { return Ok(()) };
         Err(missing_file_error(KEY, &file.sha256, "--values"))
     }
@@ -154,7 +154,7 @@ impl ScenarioBuilder {
     ///
     /// # Errors
     /// If an earlier layer requires a file with a different hash.
-    pub fn set_values(&mut self, file: ValueFile) -> Result<(), ScenarioError> {
+    pub fn set_values(&mut self, file: ValueFile) -> Result<(), Error> {
         if let Some(named) = self.values().file().filter(|named| named.sha256 != file.sha256) {
             return Err(other_file_error(KEY, &named.sha256, &file.sha256));
         }
@@ -179,17 +179,13 @@ pub(crate) fn is_sha256(text: &str) -> bool {
     text.len() == HEX_DIGITS && text.bytes().all(|digit| digit.is_ascii_hexdigit())
 }
 
-pub(crate) fn missing_file_error(key: &str, sha256: &str, option: &str) -> ScenarioError {
+pub(crate) fn missing_file_error(key: &str, sha256: &str, option: &str) -> Error {
     let hint = format!("pass that file with `{option}`, since scenarios don't store its path or contents");
-    ScenarioError::conflict(key, format!("requires a file with SHA-256 hash {sha256}"), &hint)
+    Error::conflict(key, format!("requires a file with SHA-256 hash {sha256}"), hint)
 }
 
-pub(crate) fn other_file_error(key: &str, required: &str, given: &str) -> ScenarioError {
+pub(crate) fn other_file_error(key: &str, required: &str, given: &str) -> Error {
     let problem =
         format!("requires a file with SHA-256 hash {required}, but the given file has hash {given}");
-    ScenarioError::conflict(
-        key,
-        problem,
-        &format!("pass the original file, or remove `{key}` from the scenario"),
-    )
+    Error::conflict(key, problem, format!("pass the original file, or remove `{key}` from the scenario"))
 }

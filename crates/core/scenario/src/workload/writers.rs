@@ -2,13 +2,13 @@
 
 use rand::seq::SliceRandom;
 use rumormill_protocol::{
-    NodeId, RandomStream, derive_seed, seeded_rng,
+    Error, NodeId, RandomStream, derive_seed, seeded_rng,
     settings::{Syntax, value_schema},
 };
 use schemars::Schema;
 use toml::Value;
 
-use crate::{NodeSelector, Owners, Scenario, ScenarioError, node_selector::Amount};
+use crate::{NodeSelector, Owners, Scenario, node_selector::Amount};
 
 pub(crate) const KEY: &str = "workload.writers";
 
@@ -60,12 +60,12 @@ impl Writers {
 
 impl Scenario {
     /// Selects the writers. The selection depends only on their number, the number of nodes and the seed.
-    pub(crate) fn select_writers(&mut self) -> Result<(), ScenarioError> {
+    pub(crate) fn select_writers(&mut self) -> Result<(), Error> {
         let nodes = self.cluster.nodes;
         let count = self.workload.writers.count(nodes);
         if count > nodes {
             let problem = format!("is {count}, but there are only {nodes} nodes");
-            return Err(ScenarioError::conflict(KEY, problem, "lower it, or raise `cluster.nodes`"));
+            return Err(Error::conflict(KEY, problem, "lower it, or raise `cluster.nodes`"));
         }
 
         let mut writers: Vec<_> = (0..nodes as u32).map(NodeId).collect();

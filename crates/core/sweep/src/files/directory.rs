@@ -8,7 +8,8 @@ use std::{
     time::SystemTime,
 };
 
-use rumormill_harness::{Error, Lock};
+use rumormill_harness::Lock;
+use rumormill_protocol::Error;
 use rumormill_report::Export;
 
 use super::{
@@ -58,10 +59,8 @@ impl RunDirectory {
         let directory = match requested {
             Some(path) => Self::open(path, existing, !path.exists())?,
             None => {
-                let path = Self::create_timestamped(scenario).map_err(|error| match error {
-                    Error::Input { .. } => error.hint("use `--out DIR` to save the result elsewhere"),
-                    other => other,
-                })?;
+                let path = Self::create_timestamped(scenario)
+                    .map_err(|error| error.hint("use `--out DIR` to save the result elsewhere"))?;
                 Self::open(&path, existing, true)?
             }
         };
@@ -322,7 +321,9 @@ mod tests {
 
         let rejection = RunDirectory::claim(Some(out_dir.path()), OverwritePolicy::Reject, "idle")
             .expect_err("not empty");
-        assert!(matches!(rejection, Error::Input { hints, .. } if hints[0].contains("--overwrite")));
+        assert!(
+            matches!(rejection, Error { kind: ErrorKind::Input, hints, .. } if hints[0].contains("--overwrite"))
+        );
 
         let directory = RunDirectory::claim(Some(out_dir.path()), OverwritePolicy::Overwrite, "idle")
             .expect("overwriting is allowed");
@@ -341,7 +342,7 @@ mod tests {
 
         for existing in [OverwritePolicy::Reject, OverwritePolicy::Overwrite, OverwritePolicy::Resume] {
             let rejection = claim(existing).expect_err("the directory is locked");
-            assert!(matches!(rejection, Error::Input { .. }), "{rejection:?}");
+            assert!(matches!(rejection, Error { kind: ErrorKind::Input, .. }), "{rejection:?}");
             let message = rejection.to_string();
             assert!(message.contains("--out"), "{message}");
             assert!(!message.contains("--overwrite"), "overwriting can't break the lock: {message}");

@@ -2,20 +2,19 @@
 
 use std::io::{self, ErrorKind};
 
-use rumormill_harness::Error;
+use rumormill_protocol::Error;
 
 fn is_full(error: &io::Error) -> bool {
     matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded)
 }
 
-/// Wraps an I/O error as a runtime failure ([`Error::Failed`]).
+/// Wraps an I/O error as a runtime failure.
 pub fn failed(what: &str, error: &io::Error) -> Error {
-    let why = if is_full(error) {
-        "the disk is full\nhint: free up space, or write to another disk".to_owned()
+    if is_full(error) {
+        Error::system(what, "the disk is full").hint("free up space, or write to another disk")
     } else {
-        error.to_string()
-    };
-    Error::Failed(format!("{what}: {why}"))
+        Error::system(what, error)
+    }
 }
 
 /// Wraps an I/O error on a user-supplied path as [`Error::input`], unless the disk is full.

@@ -8,7 +8,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use rumormill_harness::Error;
+use rumormill_protocol::Error;
 use rumormill_report::{RUN_FILES, is_export, summary_file_names};
 
 use super::{

@@ -1,55 +1,45 @@
 //! Reads the directory of one run.
 
-use std::{io, path::Path};
+use std::{cmp::Ordering, path::Path};
 
+use rumormill_protocol::Error;
 use rumormill_report::{export::SavedFileError, read_recording};
 use rumormill_results::Run;
 use serde_json::Value;
 
-use super::{confined, version::SchemaMismatch};
+use super::confined;
 
 /// The result file of a run.
 pub const RESULT: &str = "result.json";
 /// The scenario file that reproduces a run or a whole result.
 pub const SCENARIO: &str = "scenario.toml";
 
-/// An error reading `result.json`. Callers prefix the message with the file name.
-#[derive(Debug, thiserror::Error)]
-pub enum ReadResultError {
-    /// The file is missing or unreadable.
-    #[error("failed to read the file: {0}")]
-    Unreadable(io::Error),
-    /// The file isn't JSON, or isn't a result.
-    #[error("invalid result file: {0}")]
-    Malformed(#[from] serde_json::Error),
-    /// The file has a different schema version.
-    #[error("invalid result file: {0}")]
-    Version(#[from] SchemaMismatch),
-    /// A number is negative or far too large.
-    #[error("invalid result file: impossible value {1:e} for `{0}`")]
-    Impossible(String, f64),
-}
-
 /// Reads a `result.json`, without the histograms and time series next to it.
 ///
 /// # Errors
 /// If the file is unreadable or isn't a result.
-pub fn read(path: &Path) -> Result<Run, ReadResultError> {
-    let content = confined::read_file(path).map_err(ReadResultError::Unreadable)?;
-    let json: Value = serde_json::from_slice(&content)?;
+pub fn read(path: &Path) -> Result<Run, Error> {
+    let malformed = |error| Error::input(format!("invalid result file: {error}"));
+    let impossible = |name, number: f64| {
+        Error::input(format!("invalid result file: impossible value {number:e} for `{name}`"))
+    };
+
+    let content = confined::read_file(path)
+        .map_err(|error| Error::input(format!("failed to read the file: {error}")))?;
+    let json: Value = serde_json::from_slice(&content).map_err(malformed)?;
     if let Some(version) = json["schema_version"].as_u64() {
-        SchemaMismatch::check(version, Run::SCHEMA_VERSION)?;
+        check_version("the file", version, Run::SCHEMA_VERSION)?;
     }
     if let Some((path, number)) = huge_number(&json, "") {
-        return Err(ReadResultError::Impossible(path, number));
+        return Err(impossible(path, number));
     }
 
     // The transport's overhead is a remainder, which can be slightly negative.
-    let run: Run = serde_json::from_value(json)?;
+    let run: Run = serde_json::from_value(json).map_err(malformed)?;
     if let Some((metric, value)) =
         run.metrics.iter().find(|(metric, value)| value.number < 0.0 && metric.message_type.is_none())
     {
-        return Err(ReadResultError::Impossible(metric.name(), value.number));
+        return Err(impossible(metric.name(), value.number));
     }
     Ok(run)
 }
@@ -81,4 +71,17 @@ fn huge_number(json: &Value, path: &str) -> Option<(String, f64)> {
         }
         _ => None,
     }
+}
+
+/// Checks a file's `schema_version`. Call this before deserializing, because other versions have other fields.
+pub(super) fn check_version(file: &str, found: u64, supported: u32) -> Result<(), Error> {
+    let (age, hint) = match found.cmp(&supported.into()) {
+        Ordering::Equal => return Ok(()),
+        Ordering::Less => {
+            ("an older", "read it with the version that saved it, or repeat the benchmark with a new `--out`")
+        }
+        Ordering::Greater => ("a newer", "upgrade rumormill"),
+    };
+    Err(Error::input(format!("{file} was saved by {age} version of rumormill (schema version {found})"))
+        .hint(hint))
 }

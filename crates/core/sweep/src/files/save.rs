@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use rumormill_harness::Error;
+use rumormill_protocol::Error;
 use rumormill_report::{Export, export};
 use rumormill_results::Run;
 

@@ -2,7 +2,7 @@
 
 use std::{fs, path::Path};
 
-use rumormill_harness::Error;
+use rumormill_protocol::Error;
 
 use super::{OverwritePolicy, RunDirectory};
 
@@ -57,6 +57,8 @@ impl Drop for StagedDirectory {
 
 #[cfg(test)]
 mod tests {
+    use rumormill_protocol::ErrorKind;
+
     use super::*;
 
     #[test]
@@ -79,6 +81,8 @@ mod tests {
         write().finish().expect("writable");
         assert!(requested.join("now/result.json").exists());
         let rejection = StagedDirectory::claim(Some(&requested), "hunt").err();
-        assert!(matches!(rejection, Some(Error::Input { hints, .. }) if hints[0].contains("--out")));
+        assert!(
+            matches!(rejection, Some(Error { kind: ErrorKind::Input, hints, .. }) if hints[0].contains("--out"))
+        );
     }
 }

@@ -1,9 +1,13 @@
 //! Reads scenarios and other small text files, with a size limit.
 
-use std::{fs::File, io::Read, path::Path};
+use std::{
+    fs::File,
+    io::{self, Read},
+    path::Path,
+};
 
+use rumormill_protocol::{Error, ErrorKind};
 use rumormill_results::Summary;
-use rumormill_scenario::ReadTextError;
 
 use super::result::{RESULT, SCENARIO};
 
@@ -13,12 +17,12 @@ const FILE_BYTES_MAX: u64 = 1 << 20;
 ///
 /// # Errors
 /// If the file is unreadable, or longer than 1 MiB.
-pub fn read_text(path: &Path) -> Result<String, ReadTextError> {
+pub fn read_text(path: &Path) -> Result<String, Error> {
     let mut text = String::new();
     let read = File::open(path).and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_string(&mut text));
-    read.map_err(ReadTextError::Unreadable)?;
+    read.map_err(unreadable)?;
     if text.len() as u64 > FILE_BYTES_MAX {
-        return Err(ReadTextError::TooLong(FILE_BYTES_MAX));
+        return Err(Error::input(format!("the file is larger than {FILE_BYTES_MAX} bytes")));
     }
     Ok(text)
 }
@@ -27,15 +31,15 @@ pub fn read_text(path: &Path) -> Result<String, ReadTextError> {
 ///
 /// # Errors
 /// As [`read_text`], and if the name is not [inside](super::confined::safe_join) the directory.
-pub fn read_text_inside(directory: &Path, name: &str) -> Result<String, ReadTextError> {
-    read_text(&super::confined::safe_join(directory, name).map_err(ReadTextError::Unreadable)?)
+pub fn read_text_inside(directory: &Path, name: &str) -> Result<String, Error> {
+    read_text(&super::confined::safe_join(directory, name).map_err(unreadable)?)
 }
 
 /// Reads a scenario file that the user has named. Inside a result, it must not be a link.
 ///
 /// # Errors
 /// As [`read_text_inside`].
-pub fn read_scenario(path: &Path) -> Result<String, ReadTextError> {
+pub fn read_scenario(path: &Path) -> Result<String, Error> {
     match path.parent() {
         Some(directory) if is_in_result(path) => {
             read_text_inside(directory, &path.file_name().unwrap_or_default().to_string_lossy())
@@ -48,4 +52,8 @@ pub fn read_scenario(path: &Path) -> Result<String, ReadTextError> {
 fn is_in_result(path: &Path) -> bool {
     let has = |name| path.with_file_name(name).symlink_metadata().is_ok();
     path.ends_with(SCENARIO) || [RESULT, Summary::FILE].into_iter().any(has)
+}
+
+fn unreadable(error: io::Error) -> Error {
+    Error::from(error).with_kind(ErrorKind::Input).context("cannot read the file")
 }

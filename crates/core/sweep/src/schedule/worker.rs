@@ -6,7 +6,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rumormill_harness::{Error, Interrupted, LiveRun, LiveStatus, Phase, Progress};
+use rumormill_harness::{Interrupted, LiveRun, LiveStatus, Phase, Progress};
+use rumormill_protocol::Error;
 use rumormill_results::Run;
 
 /// A small simulation has thousands of updates per second, far more than a terminal can show.

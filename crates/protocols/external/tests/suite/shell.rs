@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use expect_test::expect;
 use rumormill_harness::Variant;
-use rumormill_harness::{Error, Interrupted, NoProgress, Registry};
+use rumormill_harness::{Interrupted, NoProgress, Registry};
+use rumormill_protocol::{Error, ErrorKind};
 use rumormill_results::{AnomalyKind, Metric, NotChecked, Run, metric};
 
 /// Simulates three nodes of a library for 10 s, with one write.
@@ -263,18 +264,20 @@ fn a_misbehaving_library_fails_the_run() {
     ];
 
     let failures = commands.map(|command| {
-        let Err(Error::Library(failure)) = simulate(&command) else {
-            panic!("expected a library failure: {command}")
+        let error = simulate(&command).expect_err(&command);
+        let kind = match &error.kind {
+            ErrorKind::Library(failure) => format!("{:?}", failure.kind),
+            other => format!("{other:?}"),
         };
-        format!("{:?}: {}", failure.kind, failure.message.replace(&command, "COMMAND"))
+        format!("{kind}: {}", error.to_string().replace(&command, "COMMAND"))
     });
     expect![[r#"
         Crash(None): library `COMMAND` exited unexpectedly; stderr: no such module
-        Unusable: library `COMMAND` printed an invalid line: `hello`
+        Failed: library `COMMAND` printed an invalid line: `hello`
         hint: see docs/guide/library.md for the line protocol, and send logs to stderr
-        Unusable: library `COMMAND` reported time 5000000000000, outside the range 0 to 100000
+        Failed: library `COMMAND` reported time 5000000000000, outside the range 0 to 100000
         hint: see docs/guide/library.md for the line protocol, and send logs to stderr
-        Unusable: library `COMMAND` printed an invalid line: `dead 0 7`
+        Failed: library `COMMAND` printed an invalid line: `dead 0 7`
         hint: see docs/guide/library.md for the line protocol, and send logs to stderr
         Hang: library `COMMAND` is stuck: it responded 10301 times without advancing past time 0
         Hang: library `COMMAND` is stuck: it responded 10301 times without advancing past time 0"#]]

@@ -7,7 +7,7 @@ use std::{
 
 use foca::{Config, PeriodicParams};
 use rumormill_protocol::{
-    Preset, ProtocolCapabilities, SettingConflict, Settings, SuspicionTimeout, choices,
+    Error, Preset, ProtocolCapabilities, Settings, SuspicionTimeout, choices,
     settings::{Integer, Interval, Number},
 };
 use schemars::JsonSchema;
@@ -111,7 +111,7 @@ impl Settings for FocaSettings {
         }
     }
 
-    fn check(&self) -> Result<(), SettingConflict> {
+    fn check(&self) -> Result<(), Error> {
         if self.probe_rtt < self.probe_period {
             return Ok(());
         }
@@ -119,11 +119,7 @@ impl Settings for FocaSettings {
             "is {:?}, but must be less than `node.probe_period` ({:?})",
             self.probe_rtt, self.probe_period
         );
-        Err(SettingConflict {
-            setting: "probe_rtt",
-            problem,
-            fix: "lower `node.probe_rtt` or raise `node.probe_period`",
-        })
+        Err(Error::conflict("node.probe_rtt", problem, "lower `node.probe_rtt` or raise `node.probe_period`"))
     }
 
     fn capabilities(&self) -> ProtocolCapabilities {

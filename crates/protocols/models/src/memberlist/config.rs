@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use rumormill_protocol::{
-    NodeId, Preset, ProtocolCapabilities, SettingConflict, Settings, SuspicionTimeout, choices,
+    Error, NodeId, Preset, ProtocolCapabilities, Settings, SuspicionTimeout, choices,
     settings::{As, DAY, Integer, Interval, Span, cluster_wide},
 };
 use schemars::JsonSchema;
@@ -230,7 +230,7 @@ impl Settings for MemberlistSettings {
         }
     }
 
-    fn check(&self) -> Result<(), SettingConflict> {
+    fn check(&self) -> Result<(), Error> {
         names::check(self.name)
     }
 

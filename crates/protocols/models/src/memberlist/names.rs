@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, sync::Mutex};
 
 use rumormill_protocol::{
-    DecodeError, NodeId, Reader, SettingConflict, Sink, mix,
+    DecodeError, Error, NodeId, Reader, Sink, mix,
     settings::{Syntax, Value, value_schema},
 };
 use schemars::Schema;
@@ -31,16 +31,16 @@ const ENCODER: u64 = 1_038_073;
 const DECODER: u64 = 461_641;
 
 /// Checks that a pattern yields unique names.
-pub(super) fn check(pattern: &str) -> Result<(), SettingConflict> {
+pub(super) fn check(pattern: &str) -> Result<(), Error> {
     let letters = pattern.matches('?').count();
     if pattern.contains(NUMBER) || letters >= NUMBER_LETTERS as usize {
         return Ok(());
     }
-    Err(SettingConflict {
-        setting: "name",
-        problem: format!("is \"{pattern}\", so several nodes would have the same name"),
-        fix: "add `{}` for the node ID, or at least four `?`",
-    })
+    Err(Error::conflict(
+        "node.name",
+        format!("is \"{pattern}\", so several nodes would have the same name"),
+        "add `{}` for the node ID, or at least four `?`",
+    ))
 }
 
 pub(super) fn put_name(out: &mut impl Sink, id: NodeId, pattern: &str) {

@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use rumormill_protocol::{
-    ClusterShape, Footprint, NodeId, PacketRates, PoolConfig, ProtocolSpec, Unsupported, idle_connections,
+    ClusterShape, Error, Footprint, NodeId, PacketRates, PoolConfig, ProtocolSpec, idle_connections,
 };
 
 use crate::{
@@ -48,7 +48,7 @@ impl ProtocolSpec for Node {
         Arc::new(config)
     }
 
-    fn limits(node: &NodeSettings, cluster: &ClusterShape) -> Result<PoolConfig, Unsupported> {
+    fn limits(node: &NodeSettings, cluster: &ClusterShape) -> Result<PoolConfig, Error> {
         Ok(node.pool_config(cluster.total_nodes))
     }
 

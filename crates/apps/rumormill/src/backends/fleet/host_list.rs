@@ -2,31 +2,23 @@
 
 use std::net::Ipv6Addr;
 
+use rumormill_protocol::Error;
+
 /// Far longer than any host name, but short enough to bound the work of expanding a pattern.
 const PATTERN_BYTES_MAX: usize = 4_096;
 
-#[derive(Debug, PartialEq, Eq, thiserror::Error)]
-pub(super) enum HostListError {
-    #[error(
-        "invalid host `{}` in `--hosts`\n\
-         hint: expected hosts or numeric ranges, such as `a,user@b:2222,node[01-04,07]`",
-        .0.escape_debug()
-    )]
-    Invalid(String),
-    #[error("too many hosts in `--hosts`\nhint: the maximum is {0}")]
-    TooMany(usize),
-}
-
 /// Parses at most `count_max` hosts, which are separated by commas or line breaks. Lines that start with `#`
 /// are comments.
-pub(super) fn parse(text: &str, count_max: usize) -> Result<Vec<String>, HostListError> {
+pub(super) fn parse(text: &str, count_max: usize) -> Result<Vec<String>, Error> {
     let mut hosts = Vec::new();
     let lines = text.lines().filter(|line| !line.trim_start().starts_with('#'));
     for pattern in lines.flat_map(split_outside_brackets).map(str::trim).filter(|pattern| !pattern.is_empty())
     {
         hosts.extend(expand(pattern, count_max)?);
         if hosts.len() > count_max {
-            return Err(HostListError::TooMany(count_max));
+            return Err(
+                Error::input("too many hosts in `--hosts`").hint(format!("the maximum is {count_max}"))
+            );
         }
     }
     Ok(hosts)
@@ -43,8 +35,11 @@ fn split_outside_brackets(line: &str) -> impl Iterator<Item = &str> {
 }
 
 /// Returns one host for each combination of the pattern's ranges.
-fn expand(pattern: &str, count_max: usize) -> Result<Vec<String>, HostListError> {
-    let invalid = || HostListError::Invalid(pattern.to_owned());
+fn expand(pattern: &str, count_max: usize) -> Result<Vec<String>, Error> {
+    let invalid = || {
+        Error::input(format!("invalid host `{}` in `--hosts`", pattern.escape_debug()))
+            .hint("expected hosts or numeric ranges, such as `a,user@b:2222,node[01-04,07]`")
+    };
     // ssh would interpret a leading dash as an option.
     if pattern.starts_with('-') || pattern.contains(char::is_whitespace) || pattern.len() > PATTERN_BYTES_MAX
     {
@@ -62,7 +57,9 @@ fn expand(pattern: &str, count_max: usize) -> Result<Vec<String>, HostListError>
             numbers(inside, count_max + 1).ok_or_else(invalid)?
         };
         if hosts.len() * choices.len() > count_max {
-            return Err(HostListError::TooMany(count_max));
+            return Err(
+                Error::input("too many hosts in `--hosts`").hint(format!("the maximum is {count_max}"))
+            );
         }
 
         let mut longer = Vec::new();
@@ -132,10 +129,13 @@ mod tests {
         for text in
             ["[gossip]", "[all:vars]", "www[01:50]", "n[4-1]", "n[]", "n[1,]", "n[1-2", "n1]", "n[[1]]"]
         {
-            assert_eq!(parse(text, 10), Err(HostListError::Invalid(text.to_owned())));
+            assert!(parse(text, 10).is_err_and(|error| error.message.starts_with("invalid host")), "{text}");
         }
         for text in ["n[1-99999999999999]", "r[1-4]n[1-4]", "a[1-6],b[1-6]"] {
-            assert_eq!(parse(text, 10), Err(HostListError::TooMany(10)));
+            assert!(
+                parse(text, 10).is_err_and(|error| error.message.starts_with("too many hosts")),
+                "{text}"
+            );
         }
     }
 }

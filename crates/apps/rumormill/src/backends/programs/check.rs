@@ -3,9 +3,8 @@
 
 use std::{fs::Permissions, os::unix::fs::PermissionsExt};
 
-use rumormill_harness::{ClusterError, Error};
 use rumormill_programs::{CheckReport, PatternCheck, Recipe};
-use rumormill_protocol::split_hints;
+use rumormill_protocol::{Error, ErrorKind};
 use rumormill_sweep::files::failed;
 use serde_json::{Value, json};
 
@@ -29,10 +28,12 @@ pub(crate) fn check(given: &str, json: bool) -> Result<(), Error> {
         rumormill_programs::check(recipe, logs.path().to_owned(), interrupted, &mut output::print_note);
     let CheckReport { findings, failure } = match checked {
         Ok(checked) => checked,
-        Err(ClusterError::Interrupted) => return Err(ClusterError::Interrupted.into()),
+        Err(error) if error.is_interrupted() => return Err(error),
         Err(error) => {
             let logs = logs.keep();
-            return Err(Error::input(error).hint(format!("see the logs in {}", logs.display())));
+            return Err(error
+                .with_kind(ErrorKind::Input)
+                .hint(format!("see the logs in {}", logs.display())));
         }
     };
 
@@ -50,12 +51,11 @@ pub(crate) fn check(given: &str, json: bool) -> Result<(), Error> {
     let problem = match failure {
         Some(failure) => {
             // The failure quotes a log excerpt, which needs its line breaks.
-            let (details, hints) = split_hints(&failure);
-            details.lines().for_each(output::print_note);
-            format!("the recipe check failed{hints}")
+            failure.lines().for_each(output::print_note);
+            "the recipe check failed"
         }
         None if findings.iter().all(PatternCheck::passed) => return Ok(()),
-        None => "some of the recipe's patterns don't match as expected".to_owned(),
+        None => "some of the recipe's patterns don't match as expected",
     };
     let logs = logs.keep();
     Err(Error::input(problem).hint(format!("see the logs in {}", logs.display())))

@@ -1,8 +1,8 @@
 //! `check --library`: a conformance test for adapters, the subprocesses that connect third-party gossip
 //! libraries to the simulator.
 
-use rumormill_harness::{Error, Registry, Variant};
-use rumormill_protocol::{LIBRARY, units};
+use rumormill_harness::{Registry, Variant};
+use rumormill_protocol::{Error, LIBRARY, units};
 use rumormill_results::{AnomalyKind, Problem, Run, metric};
 use serde::Serialize;
 use serde_json::json;
