@@ -126,13 +126,13 @@ impl LoadComparison {
 }
 
 fn pairs(tests: Sides<&Summary>) -> Vec<Pair<'_>> {
-    let names = tests.map(|test| test.load.iter().map(LoadResult::name).collect());
+    let names = tests.map(|test| test.load_tests().iter().map(LoadResult::name).collect());
     let name_pairs = NamePairs::new(&names, "variant", &mut Vec::new());
 
     let mut pairs = Vec::new();
-    for new in &tests.new.load {
+    for new in tests.new.load_tests() {
         let Some(name) = name_pairs.new.get(&new.name()) else { continue };
-        let old = tests.old.load.iter().find(|old| name_pairs.old.get(&old.name()) == Some(name));
+        let old = tests.old.load_tests().iter().find(|old| name_pairs.old.get(&old.name()) == Some(name));
         pairs.extend(old.map(|old| (name.clone(), Sides { old, new })));
     }
     pairs
@@ -145,11 +145,12 @@ fn setting_differences(
     protocols: &Protocols,
 ) -> SettingDifferences {
     let mut settings = SettingDifferences::default();
-    let old_rows = tests.old.load.iter().map(LoadResult::name);
+    let old_rows = tests.old.load_tests().iter().map(LoadResult::name);
     settings.vanished_rows =
         old_rows.filter(|row| pairs.iter().all(|(_, pair)| pair.old.name() != *row)).collect();
 
-    let points = tests.map(|summary| distinct(summary.load.iter().map(|test| test.point.to_string())));
+    let points =
+        tests.map(|summary| distinct(summary.load_tests().iter().map(|test| test.point.to_string())));
     NamePairs::new(&points, "sweep point", &mut settings.experiment_settings);
 
     for (name, pair) in pairs {

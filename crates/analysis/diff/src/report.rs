@@ -25,7 +25,7 @@ pub(crate) fn collect(sides: &Sides<Vec<ComparedPoint>>) -> Report {
     }
 
     let mut report = builder.report();
-    report.summary.is_diff = true;
+    report.summary.kind = SummaryKind::Diff;
     report
 }
 

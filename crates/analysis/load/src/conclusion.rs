@@ -25,9 +25,10 @@ pub(crate) fn conclude(summary: &mut Summary, steps: &[LoadStep], tests: &[Varia
     }
 
     let mut verdicts = Vec::new();
-    for test in tests {
+    let mut results = Vec::new();
+    for (index, test) in tests.iter().enumerate() {
         let mut verdict = test.verdict();
-        let mut result = outcome(test, steps, summary, &mut verdict);
+        let mut result = outcome(index, test, steps, summary, &mut verdict);
         if verdict.status.is_valid() {
             judge(&mut result, test, summary);
         }
@@ -39,16 +40,17 @@ pub(crate) fn conclude(summary: &mut Summary, steps: &[LoadStep], tests: &[Varia
             }
         }
         verdicts.push(verdict);
-        summary.load.push(result);
+        results.push(result);
     }
 
-    summary.warnings =
-        merge_warnings(&Vec::from_iter(summary.load.iter().map(LoadResult::name).zip(&verdicts)));
-    summary.status = summary.load.iter().map(|result| result.status).max().unwrap_or(Status::Invalid);
+    summary.warnings = merge_warnings(&Vec::from_iter(results.iter().map(LoadResult::name).zip(&verdicts)));
+    summary.status = results.iter().map(|result| result.status).max().unwrap_or(Status::Invalid);
+    summary.kind = SummaryKind::Load(results);
 }
 
-/// The next entry of `summary.load`. Adds the warnings at the reported rate to `verdict`.
+/// The outcome of the test with this index. Adds the warnings at the reported rate to `verdict`.
 fn outcome(
+    test_index: usize,
     test: &VariantTest<'_>,
     steps: &[LoadStep],
     summary: &Summary,
@@ -62,7 +64,7 @@ fn outcome(
     // If no rate passes, the lowest one is reported, because its warnings may explain why.
     let rate = sustained.or(search.lowest_failed());
     let is_reported = |step: &LoadStep| {
-        step.belongs_to_search(summary.load.len())
+        step.belongs_to_search(test_index)
             && Some(step.rate) == rate
             && step.has_passed() == sustained.is_some()
     };
@@ -80,13 +82,13 @@ fn outcome(
     }
 
     // Divergence is a bug at any rate.
-    let runs = summary.runs.iter().zip(steps).filter(|(_, step)| step.test == summary.load.len());
+    let runs = summary.runs.iter().zip(steps).filter(|(_, step)| step.test == test_index);
     let mut warnings = runs.flat_map(|(run, _)| &run.warnings);
     let diverged = warnings.find(|warning| warning.code == Problem::Diverged { nodes: 0 }.code());
     verdict.merge(Verdict { warnings: Vec::from_iter(diverged.cloned()), ..Verdict::default() });
 
     // Overload excuses errors, but only in a step that failed.
-    let has_passed = |step: &LoadStep| step.belongs_to_search(summary.load.len()) && step.has_passed();
+    let has_passed = |step: &LoadStep| step.belongs_to_search(test_index) && step.has_passed();
     let counted = summary.rows.iter().zip(steps).filter(|(_, step)| has_passed(step) || is_reported(step));
     let total = |metric| counted.clone().filter_map(|(row, _)| row.metrics.number(metric)).reduce(f64::add);
     let errors = Metric::all()

@@ -70,7 +70,7 @@ pub(crate) fn read_runs(path: &Path) -> Result<SavedRuns, Error> {
     };
 
     let has_file = |run: &RunEntry| result_dir.join(&run.directory).join(RESULT).exists();
-    if !summary.is_diff
+    if summary.kind != SummaryKind::Diff
         && !summary.runs.iter().any(has_file)
         && let Some(restored) = restore_runs(&summary, result_dir)
     {

@@ -141,7 +141,7 @@ pub(crate) fn hints(summary: &Summary, directory: &Path, requested: &Path) -> Ve
 /// `--resume`.
 fn resume_hint(summary: &Summary, directory: &Path) -> Option<String> {
     let is_interrupted = summary.warnings.iter().any(|warning| warning.code == Problem::Interrupted.code());
-    (is_interrupted && !summary.is_diff && summary.load.is_empty()).then(|| {
+    (is_interrupted && summary.kind == SummaryKind::Runs).then(|| {
         format!("to skip finished runs, repeat run or compare with --resume --out {}", directory.display())
     })
 }
@@ -156,5 +156,5 @@ fn was_sustained(options: &RunOptions, scenario: &Scenario) -> bool {
     scenario.clock() == Some(Clock::Real)
         && options.scenario.nodes.is_none()
         && summary.conditions().iter().all(|cluster| cluster.backend == scenario.run.on)
-        && summary.load.iter().any(|test| rate <= test.sustained)
+        && summary.load_tests().iter().any(|test| rate <= test.sustained)
 }

@@ -13,7 +13,7 @@ mod table;
 mod title;
 mod zones;
 
-use rumormill_results::{Histograms, Invocation, Report, Status, ThresholdResult, Warning};
+use rumormill_results::{Histograms, Invocation, Report, Status, SummaryKind, ThresholdResult, Warning};
 
 pub(crate) use self::table::{Priority, TableRow};
 pub use self::{
@@ -113,14 +113,14 @@ impl Layout {
     pub fn new(report: &Report, detail: Detail) -> Self {
         let summary = &report.summary;
         let mut blocks = match &summary.rows[..] {
-            _ if !summary.load.is_empty() => load::blocks(summary, detail),
+            _ if matches!(summary.kind, SummaryKind::Load(_)) => load::blocks(summary, detail),
             [row] if row.cluster().is_some() => single::blocks(report, row),
             _ => vec![Block::Table(rows::full_table(summary))],
         };
 
         blocks.extend(stages::table(summary).map(Block::Table));
         blocks.extend(differences::table(summary, detail).map(Block::Table));
-        if detail == Detail::AllMetrics && summary.load.is_empty() {
+        if detail == Detail::AllMetrics && !matches!(summary.kind, SummaryKind::Load(_)) {
             blocks.extend(all_metrics::for_terminal(report));
         }
 

@@ -39,9 +39,9 @@ pub struct Summary {
     pub invocation: Invocation,
     /// The scenario's name.
     pub scenario: String,
-    /// Whether the rows are the two sides of a `diff`, whose runs are saved elsewhere.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub is_diff: bool,
+    /// What the rows are.
+    #[serde(flatten)]
+    pub kind: SummaryKind,
     /// Whether rows were simulated because full-state gossip would be too slow on that many real nodes.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_simulated_by_default: bool,
@@ -58,13 +58,40 @@ pub struct Summary {
     pub cheapest_passing: Option<CheapestPassing>,
     /// The warnings of all runs, one per code.
     pub warnings: Vec<Warning>,
-    /// The outcome of `load` for each variant and sweep point. Only these decide its status.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub load: Vec<LoadResult>,
     /// One row per variant and sweep point, or per step of a load test.
     pub rows: Vec<Row>,
     /// Every planned run, including those that haven't finished.
     pub runs: Vec<RunEntry>,
+}
+
+/// What the rows of a summary are.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(tag = "kind", content = "load", rename_all = "lowercase", from = "SavedKind")]
+pub enum SummaryKind {
+    /// The variants and sweep points of `run` or `compare`.
+    #[default]
+    Runs,
+    /// The two sides of a `diff`, whose runs are saved elsewhere.
+    Diff,
+    /// The steps of `load`. Only its outcomes, one per variant and sweep point, decide the status.
+    Load(Vec<LoadResult>),
+}
+
+/// Makes `kind` optional like the other fields, which serde can't do for a tag.
+#[derive(Deserialize)]
+struct SavedKind {
+    kind: Option<String>,
+    load: Option<Vec<LoadResult>>,
+}
+
+impl From<SavedKind> for SummaryKind {
+    fn from(SavedKind { kind, load }: SavedKind) -> Self {
+        match (kind.as_deref(), load) {
+            (_, Some(tests)) if !tests.is_empty() => Self::Load(tests),
+            (Some("diff"), _) => Self::Diff,
+            _ => Self::Runs,
+        }
+    }
 }
 
 /// The measure of traffic that a summary's ratios compare.
@@ -193,13 +220,21 @@ impl Summary {
 
     /// Whether the rows have more than one point, or are the steps of a load test.
     pub fn is_sweep(&self) -> bool {
-        !self.load.is_empty() || self.rows.iter().any(|row| row.point != self.rows[0].point)
+        match self.kind {
+            SummaryKind::Load(_) => true,
+            SummaryKind::Runs | SummaryKind::Diff => {
+                self.rows.iter().any(|row| row.point != self.rows[0].point)
+            }
+        }
     }
 
     /// Whether its report shows the histograms of each row. Those of a large sweep could take gigabytes.
     pub fn shows_histograms(&self) -> bool {
         const ROWS_MAX: usize = 16;
-        !self.is_sweep() || self.load.is_empty() && self.rows.len() <= ROWS_MAX
+        match self.kind {
+            SummaryKind::Load(_) => false,
+            SummaryKind::Runs | SummaryKind::Diff => !self.is_sweep() || self.rows.len() <= ROWS_MAX,
+        }
     }
 
     /// Whether any row has this metric.
@@ -278,14 +313,32 @@ impl Summary {
 
     /// The swept keys.
     pub fn parameters(&self) -> Vec<Parameter> {
-        let rows = self.rows.iter().filter(|row| row.step.is_none()).map(|row| &row.point);
-        Parameter::varied_by(rows.chain(self.load.iter().map(|test| &test.point)))
+        match &self.kind {
+            SummaryKind::Load(tests) => Parameter::varied_by(tests.iter().map(|test| &test.point)),
+            SummaryKind::Runs | SummaryKind::Diff => {
+                Parameter::varied_by(self.rows.iter().map(|row| &row.point))
+            }
+        }
     }
 
-    /// The conditions of each row, or in a load test those at each reported rate.
+    /// The row that answers for each variant and sweep point. In a load test, it is the step at the reported rate.
+    pub fn reported_rows(&self) -> Vec<(&Point, &Row)> {
+        match &self.kind {
+            SummaryKind::Load(tests) => {
+                tests.iter().filter_map(|test| Some((&test.point, self.reported_step(test)?))).collect()
+            }
+            SummaryKind::Runs | SummaryKind::Diff => self.rows.iter().map(|row| (&row.point, row)).collect(),
+        }
+    }
+
+    /// The conditions of each [reported row](Self::reported_rows).
     pub fn conditions(&self) -> Vec<&Conditions> {
-        let reported = self.load.iter().filter_map(|test| self.reported_step(test));
-        self.rows.iter().filter(|row| row.step.is_none()).chain(reported).filter_map(Row::cluster).collect()
+        self.reported_rows().into_iter().filter_map(|(_, row)| row.cluster()).collect()
+    }
+
+    /// The outcomes of a load test. Empty for the other kinds.
+    pub fn load_tests(&self) -> &[LoadResult] {
+        if let SummaryKind::Load(tests) = &self.kind { tests } else { &[] }
     }
 
     /// The absolute thresholds, for charts and tables that show their metrics.

@@ -47,7 +47,7 @@ impl Destination {
                 .hint("`--out` needs a top-level output directory"));
         }
         if existing == OverwritePolicy::Resume
-            && earlier.is_some_and(|summary| summary.is_diff || !summary.load.is_empty())
+            && earlier.is_some_and(|summary| summary.kind != SummaryKind::Runs)
         {
             return Err(Error::input(format!(
                 "cannot resume `{path}`, which contains a diff or a load test"

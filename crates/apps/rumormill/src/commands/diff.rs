@@ -230,8 +230,9 @@ fn points(saved: &SavedRuns, criteria: &Criteria, has_histograms: bool) -> Vec<C
 /// Saves the report and returns its location. Only an earlier comparison is replaced.
 fn save(args: &DiffArgs, report: &Report, layout: &Layout) -> Result<String, Error> {
     let out_dir = RunDirectory::claim(args.out.as_deref(), OverwritePolicy::Overwrite, "diff")?;
-    let is_diff = summary::read(out_dir.path()).ok().flatten().is_some_and(|summary| summary.is_diff);
-    if !is_diff && out_dir.path().read_dir().is_ok_and(|mut entries| entries.next().is_some()) {
+    let is_replaceable =
+        summary::read(out_dir.path()).ok().flatten().is_some_and(|summary| summary.kind == SummaryKind::Diff);
+    if !is_replaceable && out_dir.path().read_dir().is_ok_and(|mut entries| entries.next().is_some()) {
         return Err(Error::input(format!("output directory `{}` is not empty", out_dir.path().display()))
             .hint("choose another directory with `--out`"));
     }
@@ -276,7 +277,7 @@ fn compare_load_tests(args: &DiffArgs, min_effect: Option<f64>, registry: &Regis
             return Err(Error::input(format!("threshold `{threshold}` doesn't apply to load tests"))
                 .hint("try 'sustained >= -10%' or 'convergence-limit <= +50%'"));
         }
-        let rows = new.load.iter().map(|test| (&test.point, test.variant.as_str()));
+        let rows = new.load_tests().iter().map(|test| (&test.point, test.variant.as_str()));
         check_selector(threshold, threshold.selector(), rows)?;
     }
 
@@ -363,7 +364,7 @@ fn read_runs(side: &str, path: &Path) -> Result<SavedRuns, Error> {
 
 fn read_load_test(path: &Path) -> Result<Summary, Error> {
     let summary = results::read_summary(results::directory(path)?)?;
-    summary.filter(|summary| !summary.load.is_empty()).ok_or_else(|| {
+    summary.filter(|summary| matches!(summary.kind, SummaryKind::Load(_))).ok_or_else(|| {
         Error::input(format!("`{}` is not a load test", path.display()))
             .hint("a load test can only be compared with another load test")
     })

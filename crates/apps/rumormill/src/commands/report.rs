@@ -109,7 +109,8 @@ fn print(report: &Report, directory: &Path, detail: Detail) -> Result<(), Error>
 
     // Only `diff` can compute its table of changes.
     let layout = Layout::new(report, Detail::Summary);
-    let mut files = if report.summary.is_diff { Vec::new() } else { summary_files(report, &layout) };
+    let mut files =
+        if report.summary.kind == SummaryKind::Diff { Vec::new() } else { summary_files(report, &layout) };
 
     // Don't replace an existing report with one that has fewer charts.
     if !report.has_all_chart_data() && directory.join(HTML).exists() {
@@ -150,7 +151,7 @@ fn restore(directory: &Path, files: Vec<Export>) -> Result<(), Error> {
 }
 
 fn plot(report: &Report, file: &Path, args: &ReportArgs) -> Result<(), Error> {
-    if !report.summary.load.is_empty()
+    if matches!(report.summary.kind, SummaryKind::Load(_))
         && (args.chart.is_some() || !args.metric.is_empty() || args.x.is_some())
     {
         return Err(Error::input("the charts of a load test can't be customized")

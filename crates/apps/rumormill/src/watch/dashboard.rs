@@ -118,7 +118,7 @@ impl Dashboard {
         // A search doesn't know how many steps it has left.
         let done = self.progress.position() as f64 / self.progress.length().unwrap_or(1) as f64;
         let summary = lock(&self.summary).clone();
-        let done = summary.load.is_empty().then_some(done);
+        let done = (summary.kind == SummaryKind::Runs).then_some(done);
         live_page(&header, done, &step_charts(&summary), &timeline)
     }
 

@@ -20,7 +20,7 @@ pub(crate) fn sustained_chart(summary: &Summary) -> Option<Drawing<'static>> {
     let axis = Parameter::axis(&others)?.clone();
     others.retain(|other| other.key != axis.key);
 
-    let lines = lines(summary.load.iter().filter(|test| test.is_conclusive()).filter_map(|test| {
+    let lines = lines(summary.load_tests().iter().filter(|test| test.is_conclusive()).filter_map(|test| {
         let value = Value { is_lower_bound: test.is_lower_bound(), ..Value::exact(test.sustained) };
         let mark = Mark::new(&test.name(), axis.position(&test.point)?, metric::SUSTAINED, value);
         Some((summary.row_label(summary.reported_step(test)?, &others), vec![mark]))
@@ -49,8 +49,8 @@ pub fn step_charts(summary: &Summary) -> Vec<Drawing<'static>> {
 
 fn step_chart(summary: &Summary, metric: Metric, chart: Chart) -> LineChart {
     let parameters = summary.parameters();
-    let steps = (0..summary.load.len()).flat_map(|index| {
-        let test = &summary.load[index];
+    let steps = (0..summary.load_tests().len()).flat_map(|index| {
+        let test = &summary.load_tests()[index];
         // A brief step can pass beyond the limit.
         summary
             .steps_by_rate(index)
@@ -81,7 +81,7 @@ fn step_chart(summary: &Summary, metric: Metric, chart: Chart) -> LineChart {
         // The failing steps are on the right.
         std::mem::swap(&mut guide.from, &mut guide.to);
     }
-    if let [test] = &summary.load[..]
+    if let [test] = summary.load_tests()
         && test.confirmed
     {
         let at = test.sustained;

@@ -1,6 +1,6 @@
 //! Standalone SVG output for `--plot`.
 
-use rumormill_results::{Metric, Report};
+use rumormill_results::{Metric, Report, SummaryKind};
 
 use super::{
     Drawing, Timeline, load,
@@ -38,7 +38,7 @@ impl Plot {
         let column =
             |metric| -> Drawing<'_> { Box::new(move |size| column(report, metric, RowLabels::Names, size)) };
 
-        if !summary.load.is_empty() {
+        if matches!(summary.kind, SummaryKind::Load(_)) {
             return draw(Vec::from_iter(load::sustained_chart(summary)))
                 .or_else(|| draw(load::step_charts(summary)));
         }

@@ -93,9 +93,7 @@ pub(crate) fn write(summary: &Summary) -> String {
     exposition.add("rumormill_result_info", "The build and the status of the result.", &info, 1.0);
 
     // The steps of a load test differ from one result to the next, so they would make poor time series.
-    let rows = summary.rows.iter().filter(|row| row.step.is_none()).map(|row| (&row.point, row));
-    let tests = summary.load.iter().filter_map(|test| Some((&test.point, summary.reported_step(test)?)));
-    for (point, row) in rows.chain(tests) {
+    for (point, row) in summary.reported_rows() {
         let point: Vec<_> = point.pairs().map(|(key, value)| (identifier(key), value)).collect();
         let mut labels = vec![scenario, ("variant", &row.variant)];
         labels.extend(point.iter().map(|(key, value)| (key.as_str(), value.as_str())));

@@ -1,7 +1,9 @@
 //! Chooses the charts and tables for each kind of result.
 
 use maud::{Markup, PreEscaped, html};
-use rumormill_results::{Metric, Parameter, Report, Summary, format::distinct, metric, redact_setting};
+use rumormill_results::{
+    Metric, Parameter, Report, Summary, SummaryKind, format::distinct, metric, redact_setting,
+};
 
 use super::{
     Page, blocks_card,
@@ -29,15 +31,18 @@ use crate::{
 pub fn report(report: &Report, layout: &Layout) -> String {
     let summary = &report.summary;
     let has_curves = Parameter::axis(&summary.parameters()).is_some();
-    let mut page = if !summary.load.is_empty() {
-        load_page(summary, layout)
-    } else if summary.is_diff {
-        let folds = html! { (folded("Timeline", timeline(&Timeline::new(report)))) (histograms(report)) };
-        Page { lead: blocks_card(&layout.blocks), folds, ..Page::default() }
-    } else if has_curves || traded_metrics(summary).is_some() || !summary.shows_histograms() {
-        sweep_page(report, layout)
-    } else {
-        run_page(report)
+    let mut page = match summary.kind {
+        SummaryKind::Load(_) => load_page(summary, layout),
+        SummaryKind::Diff => {
+            let folds = html! { (folded("Timeline", timeline(&Timeline::new(report)))) (histograms(report)) };
+            Page { lead: blocks_card(&layout.blocks), folds, ..Page::default() }
+        }
+        SummaryKind::Runs
+            if has_curves || traded_metrics(summary).is_some() || !summary.shows_histograms() =>
+        {
+            sweep_page(report, layout)
+        }
+        SummaryKind::Runs => run_page(report),
     };
 
     page.folds = html! {
@@ -117,7 +122,7 @@ fn ranking(summary: &Summary, traded: [Metric; 2]) -> Markup {
 fn load_page(summary: &Summary, layout: &Layout) -> Page {
     let charts: Vec<_> =
         load::sustained_chart(summary).into_iter().chain(load::step_charts(summary)).collect();
-    let steps: Vec<_> = all_steps(summary).filter(|_| summary.load.len() > 1).collect();
+    let steps: Vec<_> = all_steps(summary).filter(|_| summary.load_tests().len() > 1).collect();
     let folds = folded("Steps", blocks_card(&steps));
     Page { lead: chart_grid(&charts), body: blocks_card(&layout.blocks), folds, progress: None }
 }

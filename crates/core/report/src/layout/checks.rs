@@ -1,7 +1,9 @@
 //! The lines that say what was checked, and how it went.
 
 use rumormill_protocol::{text::list, units};
-use rumormill_results::{Metric, NotChecked, Row, Summary, ThresholdResult, format::distinct, metric};
+use rumormill_results::{
+    Metric, NotChecked, Row, Summary, SummaryKind, ThresholdResult, format::distinct, metric,
+};
 
 use super::{
     Notice, Tone,
@@ -34,7 +36,7 @@ pub(super) fn checks(summary: &Summary) -> Vec<Notice> {
         passed.push(format!("no false positives{observed}"));
     }
 
-    if let Some(first) = passed.first_mut().filter(|_| !summary.load.is_empty()) {
+    if let Some(first) = passed.first_mut().filter(|_| matches!(summary.kind, SummaryKind::Load(_))) {
         first.insert_str(0, "in the steps that passed: ");
     }
 

@@ -4,7 +4,7 @@ use std::iter;
 
 use rumormill_protocol::{text::list, units};
 use rumormill_results::{
-    Conditions, Network, Row, Summary,
+    Conditions, Network, Row, Summary, SummaryKind,
     format::{bits, bytes, distinct, percent, short_number, time},
     metric,
 };
@@ -49,7 +49,7 @@ pub(super) fn describe(summary: &Summary) -> Vec<Fact> {
         facts.push(Fact::new("backend", reason));
     }
 
-    if summary.load.is_empty() {
+    if !matches!(summary.kind, SummaryKind::Load(_)) {
         facts.extend(runs(summary).map(|text| Fact::new("runs", text)));
         if summary.rows.iter().any(omits_detection) {
             facts.push(Fact::new("crashes", "none, so detection wasn't measured (see phases.crash_round)"));
@@ -74,7 +74,8 @@ pub(super) fn setting(summary: &Summary) -> String {
 
 /// Whether `cluster.age` matters because whole digests are sent, or the user rather than a preset has set it.
 fn depends_on_age(summary: &Summary) -> bool {
-    let is_built_in = !summary.load.is_empty() || presets().any(|preset| preset == summary.scenario);
+    let is_built_in =
+        matches!(summary.kind, SummaryKind::Load(_)) || presets().any(|preset| preset == summary.scenario);
     let mut settings = summary.rows.iter().flat_map(|row| &row.setup).flat_map(|setup| &setup.settings);
     summary.rows.iter().any(|row| row.strategy() == Some("digest"))
         || summary.invocation.command.contains("cluster.age")

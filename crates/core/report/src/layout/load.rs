@@ -14,14 +14,14 @@ use super::{
 
 /// Several tests are compared in one table, and list their steps only on request.
 pub(super) fn blocks(summary: &Summary, detail: Detail) -> Vec<Block> {
-    if let [test] = &summary.load[..] {
+    if let [test] = summary.load_tests() {
         // The title only gives a rate that can be taken at face value.
         let doubtful = (!test.is_comparable && test.sustained > 0.0).then(|| Block::Table(table(summary)));
         return doubtful.into_iter().chain(steps(summary, 0)).collect();
     }
 
     let causes = summary
-        .load
+        .load_tests()
         .iter()
         .filter_map(|test| Some(Fact::new(test.name(), format!("bottleneck: {}", bottleneck(test)?))));
     let mut blocks = vec![Block::Table(table(summary)), Block::Facts(causes.collect())];
@@ -32,14 +32,14 @@ pub(super) fn blocks(summary: &Summary, detail: Detail) -> Vec<Block> {
 }
 
 pub(crate) fn all_steps(summary: &Summary) -> impl Iterator<Item = Block> {
-    summary.load.iter().enumerate().flat_map(|(index, test)| {
+    summary.load_tests().iter().enumerate().flat_map(|(index, test)| {
         [vec![Block::Facts(vec![Fact::new("steps of", test.name())])], steps(summary, index)].concat()
     })
 }
 
 /// Each test at its sustained rate.
 fn table(summary: &Summary) -> Table {
-    let tests = summary.load.iter();
+    let tests = summary.load_tests().iter();
     let names = tests.clone().map(|test| {
         (&test.point, test.variant.as_str(), summary.reported_step(test).and_then(|row| row.cluster()))
     });
@@ -98,10 +98,11 @@ fn steps(summary: &Summary, test: usize) -> Vec<Block> {
     for (line, step) in table.rows.iter_mut().zip(steps) {
         let rate = writes_per_second(step.rate);
         line.tone = Some(Tone::from_passed(step.has_passed()));
-        line.is_best = summary.load[test].confirmed && summary.load[test].sustained == step.rate;
+        line.is_best =
+            summary.load_tests()[test].confirmed && summary.load_tests()[test].sustained == step.rate;
         if !step.has_passed() {
             reasons.push(Fact::new(format!("fails at {rate}"), step.problems.join("; ")));
-        } else if step.rate > summary.load[test].highest_passing {
+        } else if step.rate > summary.load_tests()[test].highest_passing {
             line.tone = Some(Tone::Warning);
             reasons.push(Fact::new(format!("unsure at {rate}"), "passed, but too briefly to count"));
         }
@@ -111,18 +112,18 @@ fn steps(summary: &Summary, test: usize) -> Vec<Block> {
 
 /// What a step has to do to pass.
 pub(super) fn criteria(summary: &Summary) -> String {
-    let limits = summary.load.iter().filter_map(|test| test.convergence_limit).map(|limit| {
+    let limits = summary.load_tests().iter().filter_map(|test| test.convergence_limit).map(|limit| {
         let origin = if limit > 1.0 { " (twice the slowest p99 at a light load)" } else { "" };
         format!("{CONVERGENCE_P99} ≤ {}{origin}", time(limit))
     });
-    let own = summary.load.iter().flat_map(|test| test.step_thresholds.iter().cloned());
+    let own = summary.load_tests().iter().flat_map(|test| test.step_thresholds.iter().cloned());
     distinct(limits.chain(own).chain(["no backlog grows".to_owned()])).join(", ")
 }
 
 /// The title, if the tests have rates that can be taken at face value.
 pub(super) fn answer(summary: &Summary, nodes: &str) -> Option<String> {
     let rate = |test: &LoadResult| test.show_sustained().replace('≥', "at least");
-    match &summary.load[..] {
+    match summary.load_tests() {
         all if all.iter().all(|test| test.sustained == 0.0) => {
             Some(format!("No write rate passes on {nodes} nodes"))
         }

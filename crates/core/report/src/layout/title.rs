@@ -2,7 +2,7 @@
 
 use rumormill_protocol::{text::list, units};
 use rumormill_results::{
-    Conditions, Metric, Parameter, Row, Status, Summary,
+    Conditions, Metric, Parameter, Row, Status, Summary, SummaryKind,
     format::{distinct, write_rate},
     metric,
 };
@@ -50,14 +50,14 @@ pub(super) fn describe(summary: &Summary) -> String {
     let subject = match summary.status {
         Status::Invalid => "Invalid result for",
         Status::Stopped => "Stopped early: partial result for",
-        _ if !summary.load.is_empty() => "Load test of",
+        _ if matches!(summary.kind, SummaryKind::Load(_)) => "Load test of",
         _ if summary.is_sweep() => "Sweep of",
         _ => "Comparison of",
     };
     let variants: Vec<_> = summary.rows.iter().map(|row| row.variant.as_str()).collect();
     let description =
         title(subject, &variants, &summary.conditions(), &summary.parameters(), &summary.scenario);
-    if !summary.status.is_valid() || summary.is_diff {
+    if !summary.status.is_valid() || summary.kind == SummaryKind::Diff {
         return description;
     }
 
@@ -86,7 +86,7 @@ pub(super) fn describe(summary: &Summary) -> String {
 fn answer(summary: &Summary) -> Option<String> {
     let clusters = summary.conditions();
     let nodes = cluster_sizes(&clusters)?;
-    if !summary.load.is_empty() {
+    if matches!(summary.kind, SummaryKind::Load(_)) {
         return load::answer(summary, &nodes);
     }
 
@@ -183,7 +183,7 @@ pub(super) fn remark(summary: &Summary) -> String {
 }
 
 fn context(summary: &Summary) -> Option<String> {
-    if let [test] = &summary.load[..] {
+    if let [test] = summary.load_tests() {
         return load::remark(test);
     }
     if let [row] = &summary.rows[..] {

@@ -291,6 +291,8 @@ impl Drop for RunDirectory {
 
 #[cfg(test)]
 mod tests {
+    use rumormill_protocol::ErrorKind;
+
     use super::*;
 
     fn names(path: &Path) -> Vec<String> {
