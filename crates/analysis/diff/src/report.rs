@@ -1,6 +1,6 @@
 //! Merges both sides into one summary with `old` and `new` rows, for its conditions, warnings and charts.
 
-use rumormill_results::{Invocation, Report, Status, Summary, SummaryBuilder};
+use rumormill_results::{Invocation, Report, Status, Summary, SummaryBuilder, SummaryKind};
 
 use crate::{ComparedPoint, Comparison, Sides, sides::row_name};
 

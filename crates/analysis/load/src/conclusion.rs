@@ -4,8 +4,8 @@ use std::ops::Add;
 
 use rumormill_results::{
     Bottleneck, Check, LimitCause, LoadResult, LoadStep, Metric, MetricGroup, Problem, Status, StepPurpose,
-    Summary, Threshold, ThresholdResult, Value, Verdict, VerdictStatus, format::distinct, is_sync_behind,
-    merge_warnings, metric,
+    Summary, SummaryKind, Threshold, ThresholdResult, Value, Verdict, VerdictStatus, format::distinct,
+    is_sync_behind, merge_warnings, metric,
 };
 
 use crate::variant_test::VariantTest;

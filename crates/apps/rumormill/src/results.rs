@@ -7,11 +7,11 @@ use std::{
 
 use rumormill_protocol::Error;
 use rumormill_report::read_histograms;
-use rumormill_results::{Metric, Point, Report, Run, RunEntry, Summary};
+use rumormill_results::{Metric, Point, Report, Run, RunEntry, Summary, SummaryKind};
 use rumormill_sweep::files::{
     confined, read_text_inside,
     result::{self, RESULT, SCENARIO},
-    summary,
+    staging, summary,
 };
 
 /// The directory of a result. `path` can also name its `result.json` or `summary.json`.
@@ -59,7 +59,7 @@ pub(crate) struct SavedRun {
 
 /// Reads the runs of a whole result, or a single run. `path` is a directory or its main JSON file.
 pub(crate) fn read_runs(path: &Path) -> Result<SavedRuns, Error> {
-    let result_dir = if path.is_dir() { path } else { path.parent().unwrap_or(path) };
+    let result_dir = &staging::current(if path.is_dir() { path } else { path.parent().unwrap_or(path) });
     let summary =
         if path.is_dir() || path.ends_with(Summary::FILE) { read_summary(result_dir)? } else { None };
     let Some(summary) = summary else {
@@ -118,6 +118,7 @@ fn restore_runs(summary: &Summary, result_dir: &Path) -> Option<SavedRuns> {
 
 /// Reads a summary and whatever chart data still exists. A single run is summarized on the fly.
 pub(crate) fn read_report(result_dir: &Path) -> Result<Report, Error> {
+    let result_dir = &staging::current(result_dir);
     let Some(summary) = read_summary(result_dir)? else {
         return read_recorded_run(result_dir).map(Report::from);
     };
@@ -145,7 +146,8 @@ pub(crate) fn read_report(result_dir: &Path) -> Result<Report, Error> {
 }
 
 pub(crate) fn read_summary(result_dir: &Path) -> Result<Option<Summary>, Error> {
-    summary::read(result_dir).map_err(|error| error.context(format!("in {}", result_dir.display())))
+    summary::read(&staging::current(result_dir))
+        .map_err(|error| error.context(format!("in {}", result_dir.display())))
 }
 
 fn read_run(file: &Path) -> Result<Run, Error> {

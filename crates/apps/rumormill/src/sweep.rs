@@ -5,7 +5,7 @@ use std::path::Path;
 use rumormill_harness::{Progress, Registry, Variant, comparison};
 use rumormill_protocol::Error;
 use rumormill_report::{Detail, HTML, Layout, export, html};
-use rumormill_results::{MetricGroup, Problem, RatioVariants, Summary, Threshold};
+use rumormill_results::{MetricGroup, Problem, RatioVariants, Summary, SummaryKind, Threshold};
 use rumormill_scenario::{Clock, Scenario, ScenarioBuilder};
 use rumormill_sweep::{Destination, Outcome, Plan, counted};
 

@@ -5,14 +5,14 @@ use std::path::{Path, PathBuf};
 use blake3::Hash;
 use rumormill_harness::Variant;
 use rumormill_protocol::Error;
-use rumormill_report::{Detail, Layout, export, histogram_files, summary_file_names, summary_files};
-use rumormill_results::{Histograms, Report, Run, RunEntry, Summary};
+use rumormill_report::{Detail, Export, Layout, export, histogram_files, summary_file_names, summary_files};
+use rumormill_results::{Histograms, Report, Run, RunEntry, Summary, SummaryKind};
 
 use crate::{
     files::{
         OverwritePolicy, RunDirectory, inventory, logs,
         result::{RESULT, SCENARIO},
-        save, summary,
+        staging, summary,
     },
     resume,
 };
@@ -30,6 +30,7 @@ impl Destination {
     /// If the directory is unusable, or holds something that can't be replaced or resumed.
     pub fn claim(scenario: &str, requested: Option<&Path>, existing: OverwritePolicy) -> Result<Self, Error> {
         let out_dir = RunDirectory::claim(requested, existing, scenario)?;
+        staging::settle(&out_dir)?;
 
         // Without a readable summary, we can't tell which files are ours.
         let earlier = summary::read(out_dir.path()).map_err(|error| {
@@ -55,6 +56,40 @@ impl Destination {
             .hint("`--resume` needs the output directory of `run` or `compare`"));
         }
         Ok(Self { out_dir, existing })
+    }
+
+    /// Locks a directory for [`save`](Self::save). It must be empty, or hold a result of the `replaceable` kind.
+    ///
+    /// # Errors
+    /// If the directory is unusable, or holds anything else.
+    pub fn claim_empty(
+        command: &str,
+        requested: Option<&Path>,
+        replaceable: Option<&SummaryKind>,
+    ) -> Result<Self, Error> {
+        let existing = OverwritePolicy::Overwrite;
+        let out_dir = RunDirectory::claim(requested, existing, command)?;
+        staging::settle(&out_dir)?;
+
+        let earlier = summary::read(out_dir.path()).ok().flatten();
+        if earlier.is_none_or(|summary| Some(&summary.kind) != replaceable) && !out_dir.is_empty()? {
+            return Err(Error::input(format!(
+                "output directory `{}` is not empty",
+                out_dir.path().display()
+            ))
+            .hint("choose another directory with `--out`"));
+        }
+        Ok(Self { out_dir, existing })
+    }
+
+    /// Saves a whole result at once, replacing any earlier one.
+    ///
+    /// # Errors
+    /// If an unrelated file is in the way, or a file cannot be written.
+    pub fn save(&self, files: Vec<Export>) -> Result<(), Error> {
+        let paths: Vec<_> = files.iter().map(|file| self.path().join(&file.name)).collect();
+        inventory::reject_foreign_files(&self.out_dir, &paths)?;
+        staging::commit(&self.out_dir, &staging::stage(&self.out_dir, files)?)
     }
 
     /// Checks that a summary and these of its runs can be saved.
@@ -133,7 +168,7 @@ impl Draft<'_> {
         let entry = &outline.runs[index];
         run.labels.point = entry.point.clone();
         run.origin.machine.commit.clone_from(&outline.invocation.machine.commit);
-        save::save_run(&self.directory, &entry.directory, &run)
+        staging::save_run(&self.directory, &entry.directory, &run)
     }
 
     /// Writes the final files. Only a complete result replaces an earlier one.
@@ -150,7 +185,7 @@ impl Draft<'_> {
             self.directory.write_all(summary_files(&report, &Layout::new(&report, Detail::Summary)))?;
             self.directory.write_all(histogram_files(&report.summary, histograms))?;
             if is_complete && failure.is_none() && self.directory.path() != self.out_dir.path() {
-                return save::replace_results(self.out_dir, &self.directory).map(|()| self.out_dir.path());
+                return staging::commit(self.out_dir, &self.directory).map(|()| self.out_dir.path());
             }
             Ok(self.directory.path())
         };

@@ -6,12 +6,10 @@ mod failure;
 pub mod inventory;
 pub(crate) mod logs;
 pub mod result;
-pub mod save;
-mod staged_directory;
+pub mod staging;
 pub mod summary;
 mod text;
 
 pub use directory::{OverwritePolicy, RunDirectory, write};
 pub use failure::{failed, user_path_error};
-pub use staged_directory::StagedDirectory;
 pub use text::{read_scenario, read_text, read_text_inside};

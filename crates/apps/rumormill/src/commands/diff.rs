@@ -15,12 +15,10 @@ use rumormill_report::{
     histogram_files, summary_files,
 };
 use rumormill_results::{
-    Better, LoadResult, Metric, MetricGroup, Report, Status, Summary, Threshold, check_selector,
+    Better, LoadResult, Metric, MetricGroup, Report, Status, Summary, SummaryKind, Threshold, check_selector,
     metric::NODE_COSTS,
 };
-use rumormill_sweep::files::{
-    OverwritePolicy, RunDirectory, result::load_recording, save::save_summary, summary,
-};
+use rumormill_sweep::{Destination, files::result::load_recording};
 use serde::Serialize;
 use serde_json::json;
 
@@ -229,18 +227,12 @@ fn points(saved: &SavedRuns, criteria: &Criteria, has_histograms: bool) -> Vec<C
 
 /// Saves the report and returns its location. Only an earlier comparison is replaced.
 fn save(args: &DiffArgs, report: &Report, layout: &Layout) -> Result<String, Error> {
-    let out_dir = RunDirectory::claim(args.out.as_deref(), OverwritePolicy::Overwrite, "diff")?;
-    let is_replaceable =
-        summary::read(out_dir.path()).ok().flatten().is_some_and(|summary| summary.kind == SummaryKind::Diff);
-    if !is_replaceable && out_dir.path().read_dir().is_ok_and(|mut entries| entries.next().is_some()) {
-        return Err(Error::input(format!("output directory `{}` is not empty", out_dir.path().display()))
-            .hint("choose another directory with `--out`"));
-    }
+    let out_dir = Destination::claim_empty("diff", args.out.as_deref(), Some(&SummaryKind::Diff))?;
 
     let mut files = vec![Export::new(Summary::FILE, export::json(&report.summary))];
     files.extend(summary_files(report, layout));
     files.extend(histogram_files(&report.summary, report.histograms.iter().cloned()));
-    save_summary(&out_dir, files)?;
+    out_dir.save(files)?;
     Ok(sweep::location(Some(out_dir.path())))
 }
 

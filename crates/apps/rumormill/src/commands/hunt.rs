@@ -6,13 +6,10 @@ use clap::Args;
 use rumormill_harness::{Progress, Registry};
 use rumormill_hunt::{Finding, Hunt, HuntReport, Invariant, Outcome, SearchEvent, fault_kinds};
 use rumormill_protocol::{Error, LIBRARY};
-use rumormill_report::{Detail, HTML, Layout, html};
+use rumormill_report::{Detail, Export, HTML, Layout, html};
 use rumormill_results::{Report, Run, metric};
 use rumormill_scenario::{FaultKind, ScenarioBuilder};
-use rumormill_sweep::{
-    SweepProgress,
-    files::{StagedDirectory, save},
-};
+use rumormill_sweep::{Destination, SweepProgress, files::staging};
 use serde_json::{Value, json};
 
 use crate::{
@@ -119,7 +116,7 @@ pub(crate) fn run(args: &HuntArgs, registry: &Registry) -> Result<u8, Error> {
         interrupted: monitor.interruption(),
     };
 
-    let directory = StagedDirectory::claim(args.output.out.as_deref(), "hunt")?;
+    let directory = Destination::claim_empty("hunt", args.output.out.as_deref(), None)?;
     let report = hunt.run(&mut |event| match event {
         SearchEvent::Progress(fraction, elapsed) => monitor.set_progress(fraction, elapsed),
         SearchEvent::Found(description) => monitor.notify(description),
@@ -142,15 +139,18 @@ pub(crate) fn run(args: &HuntArgs, registry: &Registry) -> Result<u8, Error> {
     let mut next = String::new();
     if let Some(first) = report.findings.first().or(report.failing_run.as_ref()) {
         let name = if report.findings.is_empty() { FAILING_NAME } else { SMALLEST_NAME };
-        directory.staging.write(&format!("{name}.toml"), first.file.as_bytes())?;
+        let mut files = vec![Export::new(&format!("{name}.toml"), first.file.clone())];
         for (index, finding) in report.findings.iter().enumerate().skip(1) {
-            directory.staging.write(&file_name(index), finding.file.as_bytes())?;
+            files.push(Export::new(&file_name(index), finding.file.clone()));
         }
 
-        let saved = save_finding(first, name, &directory, registry, &mut monitor);
-        // Commit the scenario files even if the replay failed.
-        directory.finish()?;
-        next = next_steps(args, first, saved?.as_ref(), &directory.path().join(name));
+        // Save the scenario files even if the replay fails.
+        let replayed = replay(first, registry, &mut monitor);
+        if let Ok(Some(run)) = &replayed {
+            files.extend(replay_files(run, name));
+        }
+        directory.save(files)?;
+        next = next_steps(args, first, replayed?.as_ref(), &directory.path().join(name));
     }
 
     let (verdict, code) = match report.outcome() {
@@ -198,12 +198,7 @@ fn next_steps(args: &HuntArgs, smallest: &Finding, result: Option<&Run>, path: &
 }
 
 /// The output of --json.
-fn to_json(
-    report: &HuntReport,
-    verdict: &str,
-    limitations: Option<&str>,
-    directory: &StagedDirectory,
-) -> Value {
+fn to_json(report: &HuntReport, verdict: &str, limitations: Option<&str>, directory: &Destination) -> Value {
     let mut findings = Vec::new();
     for (index, finding) in report.findings.iter().enumerate() {
         findings.push(json!({
@@ -235,15 +230,8 @@ fn to_json(
     })
 }
 
-/// Replays a finding and saves the result under `name`. Returns `None` if interrupted, or if the finding is a
-/// library failure.
-fn save_finding(
-    finding: &Finding,
-    name: &str,
-    directory: &StagedDirectory,
-    registry: &Registry,
-    monitor: &mut Monitor,
-) -> Result<Option<Run>, Error> {
+/// Returns `None` if interrupted, or if the finding is a library failure.
+fn replay(finding: &Finding, registry: &Registry, monitor: &mut Monitor) -> Result<Option<Run>, Error> {
     if interruption::is_requested() || finding.failure.is_some() {
         return Ok(None);
     }
@@ -251,17 +239,15 @@ fn save_finding(
     let variant = rumormill_sim::build_variant(finding.scenario.clone(), registry)?;
     let outcome = variant.measure_with_origin(registry, monitor);
     monitor.clear();
-    if interruption::is_requested() {
-        return Ok(None);
-    }
+    if interruption::is_requested() { Ok(None) } else { outcome.map(Some) }
+}
 
-    let run = outcome?;
-
-    let out_dir = directory.staging.create_subdir(name)?;
-    save::write_run_files(&out_dir, &run)?;
+/// The result and report of a replay, in the subdirectory `name`.
+fn replay_files(run: &Run, name: &str) -> impl Iterator<Item = Export> {
     let report = Report::from(run.clone());
-    out_dir.write(HTML, html::report(&report, &Layout::new(&report, Detail::Summary)).as_bytes())?;
-    Ok(Some(run))
+    let mut files = staging::run_files(run);
+    files.push(Export::new(HTML, html::report(&report, &Layout::new(&report, Detail::Summary))));
+    files.into_iter().map(move |file| Export { name: format!("{name}/{}", file.name), ..file })
 }
 
 /// The selected invariants (all by default), plus one for each threshold.

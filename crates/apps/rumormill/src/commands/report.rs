@@ -9,7 +9,7 @@ use rumormill_protocol::Error;
 use rumormill_report::{
     Detail, Export, HTML, Layout, MAIN_HISTOGRAMS, chart::Plot, is_export, summary_files,
 };
-use rumormill_results::{Metric, Report, Summary};
+use rumormill_results::{Metric, Report, Summary, SummaryKind};
 use rumormill_sweep::files::{RunDirectory, confined};
 
 use crate::{exit_code::SUCCESS, options::metrics, plot::save_chart, results, sweep, terminal::output};

@@ -11,7 +11,7 @@ use rumormill_report::{
     html::live_page,
     layout::{Fact, describe_clusters, title},
 };
-use rumormill_results::{Conditions, Summary, Threshold};
+use rumormill_results::{Conditions, Summary, SummaryKind, Threshold};
 use rumormill_scenario::{Boot, Scenario};
 
 use super::{

@@ -205,3 +205,23 @@ fn a_matrix_replaces_an_earlier_one_only_when_it_is_complete() {
     assert!(!are_preserved(&now), "{:?}", now.keys());
     assert_eq!(summary(&out)["runs"].as_array().map(Vec::len), Some(2));
 }
+
+/// A command was killed after it had removed part of the old result and linked part of the new one.
+#[test]
+fn a_half_replaced_result_is_readable_and_resumable() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let dir = dir.path();
+    let out = dir.join("out");
+    assert_succeeds(dir, &format!("{SHORT} --repetitions 2"));
+    assert_succeeds(dir, &format!("{SHORT}/.replacing --seed 2"));
+    fs::remove_file(out.join("delta-r2/series.csv")).expect("it exists");
+    fs::copy(out.join(".replacing/runs.csv"), out.join("runs.csv")).expect("writable");
+    let new: Vec<_> = results(&out.join(".replacing")).into_values().collect();
+
+    let printed = output(dir, "report out").stdout;
+    assert!(String::from_utf8_lossy(&printed).contains("1 × 1"));
+
+    assert_succeeds(dir, &format!("{SHORT} --seed 2 --resume"));
+    assert!(results(&out).into_values().eq(new), "only the new run remains, and it wasn't repeated");
+    assert!(!out.join("delta-r2").exists());
+}

@@ -39,6 +39,9 @@ const ATTEMPTS_MAX: u32 = 10;
 /// Prefix of the subdirectories that hold a new result until it can replace the old one.
 const UNFINISHED: &str = "unfinished-";
 
+/// Prefix of a file while it is written.
+pub(super) const TEMPORARY: &str = ".rumormill-writing-";
+
 /// An output directory. If it was newly created and is still empty when dropped, it is removed.
 #[derive(Debug)]
 pub struct RunDirectory {
@@ -191,7 +194,7 @@ impl RunDirectory {
     }
 
     fn try_writing(&self) -> io::Result<()> {
-        let trial = temporary_path(&self.path.join("trial"));
+        let trial = temporary_path(&self.path);
         recreate(&trial)?;
         fs::remove_file(&trial)
     }
@@ -210,7 +213,7 @@ impl RunDirectory {
         let folder = path.parent().filter(|folder| *folder != self.path);
         confined::safe_join(&self.path, name)
             .and_then(|_| folder.map_or(Ok(()), fs::create_dir_all))
-            .and_then(|()| write(&path, content))
+            .and_then(|()| write_through(&temporary_path(&self.path), &path, content))
             .map_err(|error| failed(&format!("failed to write {}", path.display()), &error))
     }
 
@@ -233,13 +236,16 @@ pub fn write(path: &Path, content: &[u8]) -> io::Result<()> {
         return fs::write(path, content);
     }
 
-    let temporary = temporary_path(path);
-    let written = recreate(&temporary)
+    write_through(&temporary_path(&path.with_file_name("")), path, content)
+}
+
+fn write_through(temporary: &Path, path: &Path, content: &[u8]) -> io::Result<()> {
+    let written = recreate(temporary)
         .and_then(|mut file| file.write_all(content).and_then(|()| file.sync_all()))
-        .and_then(|()| fs::rename(&temporary, path));
+        .and_then(|()| fs::rename(temporary, path));
     if written.is_err() {
         // Report the first error, not one from the cleanup.
-        let _ = fs::remove_file(&temporary);
+        let _ = fs::remove_file(temporary);
     }
     written
 }
@@ -251,10 +257,8 @@ fn recreate(path: &Path) -> io::Result<File> {
     File::create_new(path)
 }
 
-/// The temporary path of a file while it is written.
-fn temporary_path(path: &Path) -> PathBuf {
-    let name = path.file_name().unwrap_or_default().to_string_lossy();
-    path.with_file_name(format!(".{name}.{}", process::id()))
+fn temporary_path(directory: &Path) -> PathBuf {
+    directory.join(format!("{TEMPORARY}{}", process::id()))
 }
 
 fn creation_error(path: &Path, error: &io::Error) -> Error {

@@ -10,6 +10,7 @@ use std::{
 
 use rumormill_protocol::Error;
 use rumormill_report::{RUN_FILES, is_export, summary_file_names};
+use rumormill_results::Summary;
 
 use super::{
     RunDirectory, failed, logs,
@@ -107,7 +108,10 @@ pub fn reject_foreign_files(out_dir: &RunDirectory, written: &[PathBuf]) -> Resu
 /// # Errors
 /// If a file cannot be removed.
 pub fn remove(files: &BTreeSet<PathBuf>, out_dir: &Path) -> Result<(), Error> {
-    for file in files {
+    // These identify the other files as ours, so they must outlive them.
+    let mut ordered = Vec::from_iter(files);
+    ordered.sort_by_key(|file| (file.ends_with(Summary::FILE), file.ends_with(RESULT)));
+    for file in ordered {
         fs::remove_file(file)
             .map_err(|error| failed(&format!("failed to remove {}", file.display()), &error))?;
     }
