@@ -52,6 +52,19 @@ pub(crate) struct ElidedCpuWork {
     pub(crate) packets: u32,
 }
 
+/// What a node's downlink does with arriving packets.
+pub(crate) enum Arrival {
+    /// No limit applies.
+    Immediate,
+    Queued {
+        until: Time,
+    },
+    /// The queue is full, which the sender can notice once the next packet gets through.
+    Dropped {
+        revealed_at: Time,
+    },
+}
+
 impl<M: SimTransport> SimNode<M> {
     /// Creates a node that is idle until it gets commands.
     pub(crate) fn new(
@@ -100,25 +113,25 @@ impl<M: SimTransport> SimNode<M> {
         self.cpu.is_some()
     }
 
-    /// Passes arriving packets through the downlink, or returns `None` if it doesn't apply. See
-    /// [`Downlink::enqueue`].
-    pub(crate) fn arrive(
-        &mut self,
-        now: Time,
-        TrafficVolume { packets, bytes }: TrafficVolume,
-    ) -> Option<Result<Time, Time>> {
+    /// Passes arriving packets through the downlink.
+    pub(crate) fn arrive(&mut self, now: Time, TrafficVolume { packets, bytes }: TrafficVolume) -> Arrival {
         if packets == 0 {
-            return None;
+            return Arrival::Immediate;
         }
 
-        let passed =
-            self.downlink.as_mut().map(|downlink| downlink.enqueue(now, packets as usize, bytes as usize));
+        let arrival = self.downlink.as_mut().map_or(Arrival::Immediate, |downlink| {
+            match downlink.enqueue(now, packets as usize, bytes as usize) {
+                Ok(until) => Arrival::Queued { until },
+                Err(revealed_at) => Arrival::Dropped { revealed_at },
+            }
+        });
+
         // Loss notifications are empty and don't count as traffic.
-        if bytes > 0 && !matches!(passed, Some(Err(_))) && self.lifecycle.current().is_some() {
+        if bytes > 0 && !matches!(arrival, Arrival::Dropped { .. }) && self.lifecycle.current().is_some() {
             let headers = u64::from(packets) * self.uplink.network().ip.header_bytes();
             self.received_wire_bytes += u64::from(bytes) + headers;
         }
-        passed
+        arrival
     }
 
     /// Notifies the sender that a full queue dropped its packet. `revealed` is when the next packet

@@ -7,7 +7,7 @@ use rumormill_protocol::{ExternalRuntime, NodeId, Time};
 
 use crate::{
     fingerprint::EventHasher,
-    node::{ElidedCpuWork, SimNode},
+    node::{Arrival, ElidedCpuWork, SimNode},
     simulated::{Incoming, SendBuffers, SentPacket, SimTransport, TrafficVolume},
     wheel::{EventKind, QueuedEvent, Wheel},
 };
@@ -138,8 +138,8 @@ impl<M: SimTransport> Shard<M> {
                 node.handle_timeout(now);
             }
             EventKind::Packet(packet) => match node.arrive(now, volume) {
-                None => node.receive(now, Incoming { from, volume, packet }),
-                Some(Ok(at)) => {
+                Arrival::Immediate => node.receive(now, Incoming { from, volume, packet }),
+                Arrival::Queued { until: at } => {
                     let passed = if node.has_cpu() {
                         QueuedEvent { at, kind: EventKind::PastDownlink(Box::new(packet)), ..entry }
                     } else {
@@ -153,7 +153,7 @@ impl<M: SimTransport> Shard<M> {
                     self.wheel.push(passed);
                     return false;
                 }
-                Some(Err(revealed)) => node.report_loss(revealed, from, packet, volume),
+                Arrival::Dropped { revealed_at } => node.report_loss(revealed_at, from, packet, volume),
             },
             EventKind::PastDownlink(packet) => {
                 node.receive(now, Incoming { from, volume, packet: *packet });

@@ -8,7 +8,7 @@ use std::{collections::VecDeque, time::Duration};
 
 use rumormill_protocol::{Dot, Error, NodeId, NodeKind, NodeSet, Time};
 use rumormill_recorder::{
-    InitialState, LAG_WARNING_US, Recorder, RunOutcome, SNAPSHOT_INTERVALS, TimedSnapshot,
+    Ending, InitialState, LAG_WARNING_US, Recorder, RunOutcome, SNAPSHOT_INTERVALS, TimedSnapshot,
 };
 use rumormill_results::{MachineUsage, Phase, Run};
 use rumormill_scenario::Scenario;
@@ -53,8 +53,6 @@ pub struct BootedCluster<'a> {
     is_interrupted: bool,
     /// Whether the cluster recovered from the faults of the latest measurement.
     has_recovered: bool,
-    /// Whether the first warm-up has started.
-    is_warm: bool,
     /// When the latest warm-up started.
     warm_up_at: Time,
 }
@@ -75,7 +73,8 @@ impl<'a> BootedCluster<'a> {
         ticker.is_remote = cluster.remote().is_some();
 
         let mut formed = StableCluster::default();
-        let is_interrupted = was_interrupted(formed.form_cluster(scenario, cluster, &mut ticker))?;
+        let is_interrupted =
+            ending_of(formed.form_cluster(scenario, cluster, &mut ticker))? == Ending::CutOff;
 
         let nodes = (0..scenario.total_nodes() as u32).map(NodeId);
         let state = InitialState {
@@ -96,7 +95,6 @@ impl<'a> BootedCluster<'a> {
             values: WrittenValues::new(scenario),
             is_interrupted,
             has_recovered: true,
-            is_warm: false,
             warm_up_at: Time::ZERO,
         })
     }
@@ -107,6 +105,39 @@ impl<'a> BootedCluster<'a> {
     /// # Errors
     /// If the cluster cannot continue.
     pub fn measure(&mut self, scenario: &Scenario) -> Result<Run, Error> {
+        let is_booted = !self.is_interrupted;
+        let mut may_repeat = true;
+        let (mut runner, ending) = loop {
+            let recorder = self.begin_recording(scenario)?;
+            let mut runner = self.runner(scenario, recorder);
+            let warm_up = if is_booted { runner.warm_up(may_repeat) } else { Err(Abort::Interrupted) };
+            let ending = match warm_up {
+                Ok(WarmUp::Done) => runner.measure_and_inspect()?,
+                Ok(WarmUp::Overloaded) => {
+                    self.state = runner.recorder.continued_state(runner.cluster.now());
+                    may_repeat = false;
+                    continue;
+                }
+                Err(abort) => ending_of(Err(abort))?,
+            };
+            break (runner, ending);
+        };
+
+        let outcome = runner.end(ending)?;
+        let has_recovered = runner.recorder.has_recovered();
+        let state = runner.recorder.continued_state(runner.cluster.now());
+        let mut run = runner.recorder.finish(&outcome);
+        run.recording.series = runner.ticker.series().intervals();
+
+        self.state = state;
+        self.has_recovered = has_recovered;
+        self.is_interrupted = ending != Ending::Finished || run.has_lost_host();
+        self.values.report(scenario, &mut run);
+        Ok(run)
+    }
+
+    /// Fixes the start of the warm-up, and returns a recorder that knows what happened before.
+    fn begin_recording<'run>(&mut self, scenario: &'run Scenario) -> Result<Recorder<'run>, Error> {
         // Querying a remote cluster takes time, so do it before fixing the schedule.
         let surviving_writes = self.surviving_initial_writes(scenario)?;
         self.cluster.await_connections();
@@ -123,42 +154,11 @@ impl<'a> BootedCluster<'a> {
         }
 
         self.warm_up_at = self.state.at;
-        let is_first = !std::mem::replace(&mut self.is_warm, true);
-        let mut is_interrupted = self.is_interrupted;
-        let mut is_drained = false;
-        let mut run = self.run(scenario, recorder);
-        if !is_interrupted {
-            let warm_up = run.warm_up(is_first);
-            if matches!(warm_up, Ok(WarmUp::Overloaded)) {
-                self.state = run.recorder.continued_state(run.cluster.now());
-                return self.measure(scenario);
-            }
-
-            let is_measured = warm_up.is_ok();
-            is_interrupted =
-                was_interrupted(warm_up.and_then(|_| run.measure()))? || was_interrupted(run.cool_down())?;
-            if !is_interrupted {
-                is_interrupted = was_interrupted(run.inspect())?;
-            } else if is_measured {
-                is_drained = run.drain_after_interruption()?;
-            }
-        }
-
-        let outcome = RunOutcome { is_drained, ..run.end(is_interrupted)? };
-        let has_recovered = run.recorder.has_recovered();
-        let state = run.recorder.continued_state(run.cluster.now());
-        let mut result = run.recorder.finish(&outcome);
-        result.recording.series = run.ticker.series().intervals();
-
-        self.state = state;
-        self.has_recovered = has_recovered;
-        self.is_interrupted = is_interrupted || result.has_lost_host();
-        self.values.report(scenario, &mut result);
-        Ok(result)
+        Ok(recorder)
     }
 
     /// Begins a measurement whose warm-up starts at `self.state.at`.
-    fn run<'run>(&'run mut self, scenario: &'run Scenario, recorder: Recorder<'run>) -> Runner<'run, 'a> {
+    fn runner<'run>(&'run mut self, scenario: &'run Scenario, recorder: Recorder<'run>) -> Runner<'run, 'a> {
         Runner {
             scenario,
             dispatcher: Dispatcher::new(scenario, self.cluster.contacts(), self.state.at, &recorder),
@@ -213,10 +213,10 @@ fn measurement_schedule(scenario: &Scenario, start: Time) -> MeasurementSchedule
 }
 
 /// Separates interruptions from real errors.
-fn was_interrupted(ended: Result<(), Abort>) -> Result<bool, Error> {
+fn ending_of(ended: Result<(), Abort>) -> Result<Ending, Error> {
     match ended {
-        Ok(()) => Ok(false),
-        Err(Abort::Interrupted) => Ok(true),
+        Ok(()) => Ok(Ending::Finished),
+        Err(Abort::Interrupted) => Ok(Ending::CutOff),
         Err(Abort::Failed(error)) => Err(error),
     }
 }
@@ -255,7 +255,7 @@ impl Runner<'_, '_> {
     /// In real time the backlog can outlast the warm-up, so we let it clear and start over. That isn't
     /// possible for a remote cluster, whose agents already have their schedule, or for a trace. A preload
     /// has already made the first writes.
-    fn warm_up(&mut self, is_first: bool) -> Result<WarmUp, Abort> {
+    fn warm_up(&mut self, may_repeat: bool) -> Result<WarmUp, Abort> {
         let phases = &self.scenario.phases;
         if let Some(remote) = self.cluster.remote() {
             remote.schedule_queries(&self.measurement_schedule);
@@ -265,7 +265,7 @@ impl Runner<'_, '_> {
         let start = self.measurement_schedule.start;
         self.ticker.begin(Phase::WarmUp, start, Some(phases.warm_up));
 
-        let can_repeat = is_first
+        let can_repeat = may_repeat
             && self.cluster.capabilities().is_real_time()
             && self.cluster.remote().is_none()
             && self.scenario.workload.writes_per_second > 0.0
@@ -277,7 +277,7 @@ impl Runner<'_, '_> {
         }
 
         self.advance(start + phases.warm_up / 2)?;
-        if !self.lags_during(|run| run.advance(start + phases.warm_up))? {
+        if !self.lags_during(|runner| runner.advance(start + phases.warm_up))? {
             return Ok(WarmUp::Done);
         }
 
@@ -287,6 +287,15 @@ impl Runner<'_, '_> {
         let deadline = self.cluster.now() + phases.warm_up * CATCH_UP_FACTOR;
         while self.cluster.now() < deadline && self.lags_during(Self::pause_writes)? {}
         Ok(WarmUp::Overloaded)
+    }
+
+    /// Runs the phases that follow the warm-up.
+    fn measure_and_inspect(&mut self) -> Result<Ending, Error> {
+        match self.measure().and_then(|()| self.cool_down()) {
+            Ok(()) => ending_of(self.inspect()),
+            Err(Abort::Interrupted) => self.drain_after_interruption(),
+            Err(Abort::Failed(error)) => Err(error),
+        }
     }
 
     /// Whether the p99 scheduling lag exceeds the warning threshold while `work` runs.
@@ -518,13 +527,12 @@ impl Runner<'_, '_> {
     }
 
     /// Takes the final readings.
-    fn end(&mut self, is_interrupted: bool) -> Result<RunOutcome, Error> {
+    fn end(&mut self, ending: Ending) -> Result<RunOutcome, Error> {
         self.record_events();
         self.end_usage();
         Ok(RunOutcome {
             boot: self.formed.boot.clone(),
-            is_interrupted,
-            is_drained: false,
+            ending,
             snapshot: self.take_snapshot()?,
             fleet: self.cluster.fleet(),
             capabilities: self.cluster.capabilities(),

@@ -16,7 +16,7 @@ mod validity;
 pub use self::{
     collector::detection::RECOVERY_WAIT_MIN,
     input::*,
-    recorder::{EarlierRuns, InitialState, RecentWriteStats, Recorder, RunOutcome},
+    recorder::{EarlierRuns, Ending, InitialState, RecentWriteStats, Recorder, RunOutcome},
     traffic::{
         SNAPSHOT_INTERVALS,
         message_types::{bytes_by_category, wire_bytes_by_category},

@@ -37,7 +37,7 @@ use crate::{
 
 pub use continuation::EarlierRuns;
 pub use recent::RecentWriteStats;
-pub use result::RunOutcome;
+pub use result::{Ending, RunOutcome};
 
 /// The state of a cluster when its warm-up begins.
 #[derive(Clone, Debug, Default)]

@@ -7,7 +7,7 @@ use rumormill_recorder::Recorder;
 use rumormill_results::{Phase, Problem, Run, metric};
 use rumormill_scenario::Scenario;
 
-use super::{BootedCluster, COLLECT_INTERVAL, Runner, was_interrupted};
+use super::{BootedCluster, COLLECT_INTERVAL, Runner, ending_of};
 use crate::{dispatch::Dispatcher, stop::Abort};
 
 /// How many protocol periods without deltas make a cluster idle.
@@ -23,8 +23,8 @@ const WINDOW_MIN: Duration = Duration::from_secs(1);
 impl BootedCluster<'_> {
     /// Runs the crash round for the scenario just [measured](Self::measure) and adds its detection metrics to
     /// the result. It is skipped if the nodes don't report failures. No measurement may follow it.
-    pub(crate) fn measure_crashes(&mut self, scenario: &Scenario, result: &mut Run) -> Result<(), Error> {
-        if !scenario.phases.crash_round || self.is_interrupted || !result.reports_failures() {
+    pub(crate) fn measure_crashes(&mut self, scenario: &Scenario, run: &mut Run) -> Result<(), Error> {
+        if !scenario.phases.crash_round || self.is_interrupted || !run.reports_failures() {
             return Ok(());
         }
 
@@ -35,33 +35,33 @@ impl BootedCluster<'_> {
 
         let nodes = (0..scenario.total_nodes() as u32).map(NodeId);
         let live_nodes: Vec<_> = nodes.filter(|&node| recorder.is_up(node)).collect();
-        let has_recovered = self.has_recovered && result.metrics.count(metric::UNDETECTED) == 0;
+        let has_recovered = self.has_recovered && run.metrics.count(metric::UNDETECTED) == 0;
         if !has_recovered || live_nodes.len() < 2 {
-            result.verdict.add(Problem::NoCrashRound);
+            run.verdict.add(Problem::NoCrashRound);
             return Ok(());
         }
         let victims = scenario.crash_round_victims(&live_nodes);
-        let mut run = self.run(&quiet, recorder);
+        let mut runner = self.runner(&quiet, recorder);
 
-        run.ticker.begin(Phase::Crashes, run.cluster.now(), None);
-        let snapshot = run.take_snapshot()?;
-        run.recorder.begin_measured_phase(snapshot);
+        runner.ticker.begin(Phase::Crashes, runner.cluster.now(), None);
+        let snapshot = runner.take_snapshot()?;
+        runner.recorder.begin_measured_phase(snapshot);
         // Agents only measure usage on a prearranged schedule, so reuse the last figures. An overload still
         // shows up as lag.
-        if let Some(remote) = run.cluster.remote() {
+        if let Some(remote) = runner.cluster.remote() {
             remote.begin_lag();
-            run.machine_usage = result.details.usage;
+            runner.machine_usage = run.details.usage;
         } else {
-            run.begin_usage();
+            runner.begin_usage();
         }
 
-        let is_interrupted = was_interrupted(run.run_round(&victims))?;
+        let ending = ending_of(runner.run_round(&victims))?;
 
-        let mut ending = run.end(is_interrupted)?;
+        let mut outcome = runner.end(ending)?;
         // The failure detector's age is measured from the warm-up.
-        ending.timeline.insert(0, (Phase::WarmUp, warm_up_at));
-        run.recorder.finish_crashes(&ending, result);
-        result.recording.series = run.ticker.series().intervals();
+        outcome.timeline.insert(0, (Phase::WarmUp, warm_up_at));
+        runner.recorder.finish_crashes(&outcome, run);
+        run.recording.series = runner.ticker.series().intervals();
         Ok(())
     }
 }

@@ -3,8 +3,9 @@
 use std::time::{Duration, Instant};
 
 use rumormill_protocol::Error;
+use rumormill_recorder::Ending;
 
-use super::{CONSISTENCY_CHECK_INTERVAL, Runner, was_interrupted};
+use super::{CONSISTENCY_CHECK_INTERVAL, Runner, ending_of};
 use crate::stop::Abort;
 
 /// How long an interrupted run may keep the user waiting, in wall-clock time.
@@ -30,16 +31,15 @@ impl Runner<'_, '_> {
         Ok(())
     }
 
-    /// Ends the measured phase now, and cools down without any further writes or faults. Returns whether the
-    /// cool-down and the inspection finished in time.
-    pub(super) fn drain_after_interruption(&mut self) -> Result<bool, Error> {
+    /// Ends the measured phase now, and cools down without any further writes or faults.
+    pub(super) fn drain_after_interruption(&mut self) -> Result<Ending, Error> {
         // Agents already have their next writes, which only a shutdown stops. And since the schedule no longer
         // runs, an active fault would last longer than the scenario says.
         if self.cluster.remote().is_some()
             || self.recorder.has_temporary_fault()
             || !self.ticker.progress().reports_interrupted_runs()
         {
-            return Ok(false);
+            return Ok(Ending::CutOff);
         }
 
         self.dispatcher.stop();
@@ -51,6 +51,7 @@ impl Runner<'_, '_> {
         self.recorder.end_measured_phase_early(snapshot);
 
         self.ticker.defer_interruption(Instant::now() + INTERRUPTED_DRAIN_MAX);
-        Ok(!was_interrupted(self.cool_down())? && !was_interrupted(self.inspect())?)
+        let ending = ending_of(self.cool_down().and_then(|()| self.inspect()))?;
+        Ok(if ending == Ending::Finished { Ending::Drained } else { ending })
     }
 }

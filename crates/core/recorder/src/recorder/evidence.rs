@@ -12,7 +12,7 @@ use rumormill_scenario::{Boot, PlannedFault, Scenario};
 
 use super::{Recorder, RunOutcome};
 use crate::{
-    CounterSnapshot, Stall, TimedSnapshot, is_member,
+    CounterSnapshot, Ending, Stall, TimedSnapshot, is_member,
     time::micros,
     traffic::{Traffic, changes_traffic},
     validity::{
@@ -50,7 +50,7 @@ impl Recorder<'_> {
         Evidence {
             booted: run.details.booted_nodes.max(count_booted_nodes(&traffic.before.snapshot, scenario)),
             lost: self.count_lost_nodes(last),
-            interrupted: outcome.is_interrupted,
+            interrupted: outcome.ending != Ending::Finished,
             suspended: began.iter().any(|fault| fault.kind.suspends_nodes()),
             partitioned: began.iter().any(|fault| fault.kind.is_partition()),
             has_write_workload: scenario.has_writes(),

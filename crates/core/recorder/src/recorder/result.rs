@@ -15,15 +15,25 @@ use crate::{
     validity::{Evidence, validate},
 };
 
+/// How far a run got.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Ending {
+    /// It went through all phases.
+    #[default]
+    Finished,
+    /// It was interrupted, but still got through its cool-down and final inspection.
+    Drained,
+    /// It was interrupted, and ended there.
+    CutOff,
+}
+
 /// The facts about a run that only the harness knows.
 #[derive(Debug, Default)]
 pub struct RunOutcome {
     /// Cluster startup metrics.
     pub boot: BootResult,
-    /// Whether the user interrupted the run.
-    pub is_interrupted: bool,
-    /// Whether an interrupted run still got through its cool-down and final inspection.
-    pub is_drained: bool,
+    /// How far the run got.
+    pub ending: Ending,
     /// The last snapshot. Its time is the end of the run.
     pub snapshot: TimedSnapshot,
     /// The backend's capabilities, read at the end of the run.
@@ -45,7 +55,7 @@ impl<'a> Recorder<'a> {
         let traffic = self.end_traffic(&outcome.snapshot);
         let (mut run, evidence) = self.measure(outcome, &traffic);
         run.verdict = validate(&run, &evidence);
-        if outcome.is_interrupted && traffic.seconds() == 0.0 {
+        if outcome.ending != Ending::Finished && traffic.seconds() == 0.0 {
             run.discard(|_| true);
         }
         run
@@ -65,8 +75,8 @@ impl<'a> Recorder<'a> {
         let scenario = self.scenario;
         let end = End {
             at: outcome.snapshot.at,
-            is_interrupted: outcome.is_interrupted,
-            is_cut_off: outcome.is_interrupted && !outcome.is_drained,
+            is_interrupted: outcome.ending != Ending::Finished,
+            is_cut_off: outcome.ending == Ending::CutOff,
             scenario,
             capabilities: &outcome.capabilities,
             truth: &self.truth,

@@ -55,10 +55,8 @@ pub(crate) struct Writes {
     unissued: u64,
     /// Whether latencies start when the origin has the write, instead of at the scheduled time.
     pub(crate) measures_latency_from_issue: bool,
-    /// Whether the protocol spreads each write separately, so that a node can lack earlier writes.
-    is_unordered: bool,
-    /// Whether unordered writes go to a key-value store. Each then settles its writer's earlier writes to the
-    /// same key, and must also reach the nodes that start later.
+    model: DeliveryModel,
+    /// Whether the nodes are a key-value store that may turn out to have no ordered log.
     pub(crate) tracks_keys: bool,
     /// Whether nodes may join or restart.
     pub(crate) expects_new_nodes: bool,
@@ -66,6 +64,52 @@ pub(crate) struct Writes {
     pub(crate) ignored_nodes: NodeSet,
     /// Whether the final inspection took place. It does not if the run is interrupted.
     is_inspected: bool,
+}
+
+/// What a node has once it has received a write.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum DeliveryModel {
+    /// All earlier writes of the same writer. This holds until a node reports a write on its own.
+    #[default]
+    Log,
+    /// That writer's earlier writes to the same key. Nodes that start later must receive it too.
+    Store,
+    /// Only that write.
+    Broadcast,
+}
+
+/// Who has a write, either directly or through a later one that settles it.
+#[derive(Clone)]
+struct Spread {
+    /// Indexed by receiver.
+    received_at: Vec<Option<Time>>,
+    /// The writer's earliest generation in which such a write reached another node.
+    delivered_generation: Option<usize>,
+}
+
+impl Spread {
+    fn clear(&mut self) {
+        self.received_at.fill(None);
+        self.delivered_generation = None;
+    }
+
+    /// Adds the arrivals of one write, and sets `reported` to the receivers that had one.
+    #[inline]
+    fn add(&mut self, writer: NodeId, write: &OpenWrite, receivers: &Receivers, reported: &mut [bool]) {
+        reported.fill(false);
+        // No node restarts during the warm-up, so node IDs are also receiver indices.
+        for index in write.early_receivers.iter() {
+            self.received_at[index] = Some(Time::ZERO);
+            reported[index] = true;
+        }
+
+        // Ignore the writer because a restarted writer can get its own writes back.
+        for (node, at) in write.arrivals.iter().copied().filter(|(node, _)| *node != writer) {
+            let Some(index) = receivers.index(node, at) else { continue };
+            self.received_at[index] = Some(self.received_at[index].map_or(at, |first| first.min(at)));
+            reported[index] = true;
+        }
+    }
 }
 
 /// A write that the harness has asked a node to issue.
@@ -118,7 +162,7 @@ pub(crate) struct WriteHistory {
     /// The last write of each writer.
     versions: BTreeMap<NodeId, u64>,
     last_number: u64,
-    is_unordered: bool,
+    model: DeliveryModel,
 }
 
 impl Writes {
@@ -138,7 +182,7 @@ impl Writes {
             rejections: BTreeMap::new(),
             unissued: 0,
             measures_latency_from_issue: false,
-            is_unordered: false,
+            model: DeliveryModel::Log,
             tracks_keys: false,
             expects_new_nodes: false,
             ignored_nodes: NodeSet::default(),
@@ -154,7 +198,7 @@ impl Writes {
             let version = versions.entry(dot.writer).or_default();
             *version = dot.counter.max(*version);
         }
-        WriteHistory { versions, last_number: self.last_number, is_unordered: self.is_unordered }
+        WriteHistory { versions, last_number: self.last_number, model: self.model }
     }
 
     /// Continues after earlier runs. Their writes become initial writes.
@@ -162,7 +206,7 @@ impl Writes {
         self.initial.extend(&history.versions);
         self.earlier_runs.clone_from(&history.versions);
         self.last_number = history.last_number;
-        self.is_unordered = history.is_unordered;
+        self.model = history.model;
     }
 
     /// Whether a write was issued before this run, by an earlier run on the same cluster.
@@ -326,17 +370,17 @@ impl Writes {
 
     /// Notes that the protocol can deliver writes out of order.
     pub(crate) const fn mark_unordered(&mut self) {
-        self.is_unordered = true;
+        self.model = if self.tracks_keys { DeliveryModel::Store } else { DeliveryModel::Broadcast };
     }
 
     /// Whether a node that has a write also has all earlier writes of the same writer.
     pub(crate) const fn are_ordered(&self) -> bool {
-        !self.is_unordered
+        matches!(self.model, DeliveryModel::Log)
     }
 
     /// Records that a live node ended with the writes of `writer` up to `version`.
     pub(crate) fn record_stored(&mut self, writer: NodeId, version: u64) {
-        if self.is_unordered {
+        if !self.are_ordered() {
             // A version doesn't identify which unordered writes a node has.
             return;
         }
@@ -374,7 +418,7 @@ impl Writes {
     pub(crate) fn forget(&mut self, finished: &[Dot], now: Time) {
         for &dot in finished.iter().rev() {
             let scheduled = self.open.remove(&dot).and_then(|write| write.scheduled_at);
-            let is_inspected = !self.is_unordered && scheduled.is_some_and(|at| self.counts(at));
+            let is_inspected = self.are_ordered() && scheduled.is_some_and(|at| self.counts(at));
             self.forgotten.entry(dot.writer).or_default().add(dot.counter, is_inspected);
         }
 
@@ -386,7 +430,7 @@ impl Writes {
             Some(_) => true,
             // Nodes can issue writes that were never requested.
             None => {
-                self.is_unordered
+                self.model != DeliveryModel::Log
                     || self.forgotten.get(&dot.writer).is_none_or(|writes| dot.counter > writes.last())
             }
         });
@@ -464,9 +508,8 @@ impl Writes {
     /// Whether the selected writers' open writes from `start` to the end of the measured phase all pass
     /// `check`. Stops at the first write that fails.
     ///
-    /// The order is by writer, and from the last write of each writer to the first. With an ordered log, a
-    /// node that applied a write also has all earlier ones. This includes overwritten writes, which the node
-    /// never receives separately.
+    /// The order is by writer, and from the last write of each writer to the first. That way, each
+    /// write can start from the [`Spread`] of the one that settles it.
     fn all_since(
         &self,
         start: Time,
@@ -474,46 +517,30 @@ impl Writes {
         is_selected: impl Fn(NodeId) -> bool,
         mut check: impl FnMut(&WriteCoverage<'_>) -> bool,
     ) -> bool {
-        let mut received_at = vec![None; receivers.all().len()];
+        let mut spread =
+            Spread { received_at: vec![None; receivers.all().len()], delivered_generation: None };
         let mut reported = vec![false; receivers.all().len()];
         let mut writer = None;
-        // The writer's earliest generation in which a visited write reached another node.
-        let mut delivered_generation = None;
-        // Both of the above for the next write to each key, if writes are unordered.
-        let mut by_key = BTreeMap::new();
+        let mut overwrites = BTreeMap::new();
 
         let writes = self.open.iter().rev().filter(|(dot, _)| is_selected(dot.writer));
         for (&dot, write) in writes.filter(|(_, write)| write.scheduled_at.is_none_or(|at| at >= start)) {
-            if writer.replace(dot.writer) != Some(dot.writer) || self.is_unordered {
-                received_at.fill(None);
-                delivered_generation = None;
-            }
-
-            let key = if self.is_unordered { write.key.as_ref().map(|key| (dot.writer, key)) } else { None };
-            if let Some(overwrite) = key.and_then(|key| by_key.remove(&key)) {
-                (received_at, delivered_generation) = overwrite;
+            match self.model {
+                DeliveryModel::Log if writer.replace(dot.writer) == Some(dot.writer) => {}
+                DeliveryModel::Log | DeliveryModel::Broadcast => spread.clear(),
+                DeliveryModel::Store => match overwrites.remove(&(dot.writer, &write.key)) {
+                    Some(overwrite) => spread = overwrite,
+                    None => spread.clear(),
+                },
             }
 
             let generation = write.scheduled_at.and_then(|at| receivers.index(dot.writer, at));
             if write.count > 0 {
-                delivered_generation = generation.or(delivered_generation);
+                spread.delivered_generation = generation.or(spread.delivered_generation);
             }
-
-            reported.fill(false);
-            // No node restarts during the warm-up, so node IDs are also receiver indices.
-            for index in write.early_receivers.iter() {
-                received_at[index] = Some(Time::ZERO);
-                reported[index] = true;
-            }
-            // Ignore the writer because a restarted writer can get its own writes back.
-            for (node, at) in write.arrivals.iter().copied().filter(|(node, _)| *node != dot.writer) {
-                let Some(index) = receivers.index(node, at) else { continue };
-                received_at[index] = Some(received_at[index].map_or(at, |first: Time| first.min(at)));
-                reported[index] = true;
-            }
-
-            if let Some(key) = key {
-                by_key.insert(key, (received_at.clone(), delivered_generation));
+            spread.add(dot.writer, write, receivers, &mut reported);
+            if self.model == DeliveryModel::Store && write.key.is_some() {
+                overwrites.insert((dot.writer, &write.key), spread.clone());
             }
 
             let Some(scheduled) = write.scheduled_at.filter(|&at| at < self.counted_period.end) else {
@@ -527,10 +554,10 @@ impl Writes {
                 dot,
                 scheduled_at: scheduled,
                 is_writer_up: generation.is_some_and(|index| receivers.all()[index].is_still_up()),
-                has_left_writer: delivered_generation == generation,
+                has_left_writer: spread.delivered_generation == generation,
                 write,
                 writes: self,
-                received_at: &received_at,
+                received_at: &spread.received_at,
                 reported: &reported,
                 receivers,
                 deliveries: OnceCell::new(),

@@ -4,7 +4,7 @@ use std::cell::OnceCell;
 
 use rumormill_protocol::{Dot, NodeId, Time};
 
-use super::{OpenWrite, WAIT_MAX, WAIT_MIN, Writes};
+use super::{DeliveryModel, OpenWrite, WAIT_MAX, WAIT_MIN, Writes};
 use crate::truth::{GroundTruth, Receiver, Receivers};
 
 /// How far a write has spread.
@@ -137,23 +137,20 @@ impl WriteCoverage<'_> {
             received_at.is_none() && receiver.is_still_up() && receiver.up.start <= self.scheduled_at
         };
 
-        if age < WAIT_MIN {
-            false
-        } else if self.writes.is_unordered && self.writes.tracks_keys {
-            // There is no final inspection, so only an open write can show that a new node lacks it.
-            !self.writes.expects_new_nodes && !self.others().any(waits)
-        } else if self.writes.is_unordered {
-            age > WAIT_MAX || !self.others().any(waits)
-        } else {
+        match self.writes.model {
+            _ if age < WAIT_MIN => false,
             // Wait for ignored nodes too because their stale reads are counted.
-            !self.everyone().any(waits)
+            DeliveryModel::Log => !self.everyone().any(waits),
+            // There is no final inspection, so only an open write can show that a new node lacks it.
+            DeliveryModel::Store => !self.writes.expects_new_nodes && !self.others().any(waits),
+            DeliveryModel::Broadcast => age > WAIT_MAX || !self.others().any(waits),
         }
     }
 
     /// When each node that is up at the end received the write. New nodes are excluded if they aren't
     /// expected to receive old writes, as with broadcasts or after the writer has left.
     fn live(&self) -> impl Iterator<Item = Option<Time>> {
-        let is_retained = (!self.writes.is_unordered || self.writes.tracks_keys) && !self.may_expire();
+        let is_retained = self.writes.model != DeliveryModel::Broadcast && !self.may_expire();
         let live = self.others().filter(|(receiver, _)| receiver.is_still_up());
         live.filter(move |(receiver, _)| is_retained || receiver.must_receive(self.scheduled_at))
             .map(|(_, received_at)| received_at)
@@ -185,7 +182,7 @@ impl WriteCoverage<'_> {
     /// Whether an unordered write was lost well before its writer went down, as in a rolling restart. No live
     /// node has it, and its last receivers never got it although they had the time and a healthy link.
     pub(crate) fn was_lost_before_outage(&self, now: Time, truth: &GroundTruth) -> bool {
-        if !self.writes.is_unordered || self.live().any(|received_at| received_at.is_some()) {
+        if self.writes.are_ordered() || self.live().any(|received_at| received_at.is_some()) {
             return false;
         }
 
