@@ -62,7 +62,7 @@ fn simulator(criterion: &mut Criterion<CpuTime>) {
             let variant = variant(&registry, settings, preset);
             let run = variant.measure_with_origin(&registry, &mut NoProgress).expect("the scenario is valid");
             let seconds = run.recording.series.last().map_or(0.0, |last| last.run_seconds);
-            let nodes = variant.scenario.cluster.nodes as f64;
+            let nodes = variant.case.cluster.nodes as f64;
 
             group.throughput(Throughput::Elements((nodes * seconds) as u64));
             group.bench_function(preset, |bencher| {
@@ -75,7 +75,7 @@ fn simulator(criterion: &mut Criterion<CpuTime>) {
 
 /// A cluster of 500 nodes. With the preset `crash`, 5 of them crash.
 fn variant(registry: &Registry, settings: &[&str], preset: &str) -> Variant {
-    let scenario = scenario(preset, &[settings, &["cluster.nodes=500"]].concat());
+    let scenario = scenario(preset, &[settings, &["cluster.nodes=500", "on=sim"]].concat());
     let variant = rumormill_sim::build_variant(scenario, registry).expect("the protocol can run it");
     variant.with_threads(1)
 }

@@ -4,8 +4,8 @@ use std::{ops::Range, time::Duration};
 
 use rumormill_fleet::{EventQueue, encode_report};
 use rumormill_protocol::{Dot, Event, Key, NodeId, Time, mix};
-use rumormill_recorder::{Capabilities, InitialState, Recorder, TimedEvent};
-use rumormill_scenario::{Clock, Scenario};
+use rumormill_recorder::{InitialState, Recorder, TimedEvent};
+use rumormill_scenario::Case;
 
 use crate::messages::VALUE_BYTES;
 
@@ -20,7 +20,7 @@ const LATENCY_MAX: Duration = Duration::from_millis(50);
 
 /// Pre-generated reports in which every write reaches every node.
 pub struct Replay {
-    scenario: Scenario,
+    case: Case,
     writes: Vec<ReplayedWrite>,
     /// Indexed by node ID.
     writes_per_cycle: Vec<u64>,
@@ -41,13 +41,13 @@ struct ReplayedAgent {
 
 impl Replay {
     /// Generates reports for the scenario's cluster size, write rate and seed.
-    pub fn new(scenario: Scenario, agents: usize) -> Self {
-        let nodes = scenario.cluster.nodes;
-        let count = (scenario.workload.writes_per_second * CYCLE.as_secs_f64()) as u32;
+    pub fn new(case: Case, agents: usize) -> Self {
+        let nodes = case.cluster.nodes;
+        let count = (case.workload.writes_per_second * CYCLE.as_secs_f64()) as u32;
         let mut writes_per_cycle = vec![0; nodes];
         let mut writes = Vec::new();
         for number in 0..count {
-            let writer = NodeId((mix(mix(scenario.run.seed) ^ u64::from(number)) % nodes as u64) as u32);
+            let writer = NodeId((mix(mix(case.run.seed) ^ u64::from(number)) % nodes as u64) as u32);
             writes_per_cycle[writer.index()] += 1;
             writes.push(ReplayedWrite {
                 at: Time::ZERO + (CYCLE - LATENCY_MAX) * number / count,
@@ -57,7 +57,7 @@ impl Replay {
 
         let ranges = (0..agents).map(|agent| nodes * agent / agents..nodes * (agent + 1) / agents);
         let agents = ranges.map(|nodes| ReplayedAgent::new(nodes, &writes)).collect();
-        Self { scenario, writes, writes_per_cycle, agents }
+        Self { case, writes, writes_per_cycle, agents }
     }
 
     /// The control traffic that the reports of all agents cause.
@@ -71,15 +71,13 @@ impl Replay {
     /// # Panics
     /// Panics if the recorder misses a delivery.
     pub fn run(&self) -> u64 {
-        let nodes = self.scenario.cluster.nodes;
-        let capabilities = Capabilities { clock: Some(Clock::Real), ..Capabilities::default() };
-        let state =
-            InitialState { nodes, initial_versions: vec![0; nodes], capabilities, ..InitialState::default() };
-        let mut recorder = Recorder::new(&self.scenario, &state);
+        let nodes = self.case.cluster.nodes;
+        let state = InitialState { nodes, initial_versions: vec![0; nodes], ..InitialState::default() };
+        let mut recorder = Recorder::new(&self.case, &state);
         let mut queues: Vec<_> =
             self.agents.iter().map(|agent| EventQueue::new(agent.nodes.clone())).collect();
 
-        let cycles = self.scenario.phases.measure.div_duration_f64(CYCLE) as u32;
+        let cycles = self.case.phases.measure.div_duration_f64(CYCLE) as u32;
         for cycle in 0..cycles {
             for report in 0..REPORTS_PER_CYCLE {
                 self.record_reports(cycle, report, &mut queues, &mut recorder);
@@ -100,7 +98,7 @@ impl Replay {
         queues: &mut [EventQueue],
         recorder: &mut Recorder<'_>,
     ) {
-        let shift = self.scenario.phases.warm_up + CYCLE * cycle;
+        let shift = self.case.phases.warm_up + CYCLE * cycle;
         let now = Time::ZERO + shift + REPORT_INTERVAL * (report + 1);
         for write in self.writes.iter().filter(|write| report_index(write.at) == report as usize) {
             recorder.schedule_write(

@@ -1,7 +1,7 @@
 //! Scenario construction for benchmarks.
 
 use rumormill_harness::Registry;
-use rumormill_scenario::{RUMORMILL, Scenario};
+use rumormill_scenario::{Case, RUMORMILL, key};
 
 /// Our own node and the models of other libraries.
 pub fn registry() -> Registry {
@@ -13,17 +13,17 @@ pub fn registry() -> Registry {
 ///
 /// # Panics
 /// Panics if the scenario is invalid.
-pub fn scenario(preset: &str, settings: &[&str]) -> Scenario {
+pub fn scenario(preset: &str, settings: &[&str]) -> Case {
     let mut builder = registry().builder();
     builder.apply_preset(preset).expect("the preset exists");
     if preset == "crash" {
         builder.set("fault.nodes=1%").expect("the preset has one fault");
     }
-    for setting in ["clock=real"].iter().chain(settings) {
+    for setting in ["clock=real", "network.latency=0s"].iter().chain(settings) {
         builder.set(setting).expect("the setting exists");
     }
     if builder.protocol_names() == [RUMORMILL] {
-        builder.set_defaults(&["node.sync=delta-tree"]).expect("the strategy exists");
+        builder.default_to(key::SYNC, "delta-tree").expect("the strategy exists");
     }
     builder.finish().expect("the scenario is valid")
 }

@@ -5,7 +5,7 @@ use std::{hint::black_box, time::Duration};
 use rumormill_protocol::{Dot, Event, Key, NodeId, Time, mix};
 use rumormill_recorder::{InitialState, Recorder, TimedEvent};
 use rumormill_results::Histogram;
-use rumormill_scenario::Scenario;
+use rumormill_scenario::Case;
 
 use crate::{Benchmark, Replay, Work, messages::VALUE_BYTES, scenario};
 
@@ -38,11 +38,11 @@ pub fn all() -> Vec<Benchmark> {
     ]
 }
 
-fn cluster(preset: &str) -> Scenario {
-    scenario(preset, &[&format!("cluster.nodes={NODES}")])
+fn cluster(preset: &str) -> Case {
+    scenario(preset, &["on=sim", &format!("cluster.nodes={NODES}")])
 }
 
-fn recorder(scenario: &Scenario) -> Recorder<'_> {
+fn recorder(scenario: &Case) -> Recorder<'_> {
     let nodes = NODES as usize;
     Recorder::new(
         scenario,
@@ -50,7 +50,7 @@ fn recorder(scenario: &Scenario) -> Recorder<'_> {
     )
 }
 
-fn record_writes(scenario: &Scenario) {
+fn record_writes(scenario: &Case) {
     let mut recorder = recorder(scenario);
     let mut at = Time::ZERO + scenario.phases.warm_up;
     let key = Key::from("k0");
@@ -70,9 +70,9 @@ fn record_writes(scenario: &Scenario) {
     assert!(recorder.is_settled(), "all nodes have all writes");
 }
 
-fn record_crashes(scenario: &Scenario) {
+fn record_crashes(scenario: &Case) {
     let mut recorder = recorder(scenario);
-    let crash = &scenario.plan.faults[0];
+    let crash = &scenario.plan().faults[0];
     assert_eq!(crash.nodes.len(), CRASHES as usize, "1% of the nodes crash");
 
     let mut at = Time::ZERO + scenario.phases.warm_up + crash.at;

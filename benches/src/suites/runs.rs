@@ -6,7 +6,7 @@ use rumormill_harness::{Backend, NoProgress, Variant};
 use rumormill_local::Local;
 use rumormill_node::SyncStrategy;
 use rumormill_results::metric;
-use rumormill_scenario::Scenario;
+use rumormill_scenario::Case;
 use rumormill_sim::Sim;
 
 use crate::{Benchmark, registry, scenario};
@@ -31,23 +31,23 @@ pub fn all() -> Vec<Benchmark> {
 }
 
 fn simulated(sync: SyncStrategy) -> impl FnMut() {
-    let scenario = scenario_with(&format!("node.sync={sync}"));
-    let backend = Arc::new(Sim::from_settings(&scenario.run));
+    let scenario = scenario_with(&["on=sim", &format!("node.sync={sync}")]);
+    let backend = Arc::new(Sim::default());
     run(scenario, backend)
 }
 
 fn real() -> impl FnMut() {
-    run(scenario_with("clock=stepped"), Arc::new(Local { force: true, threads: None }))
+    run(scenario_with(&["clock=stepped"]), Arc::new(Local { force: true, threads: None }))
 }
 
-fn scenario_with(setting: &str) -> Scenario {
-    scenario("crash", &[&SETTINGS[..], &[setting]].concat())
+fn scenario_with(settings: &[&str]) -> Case {
+    scenario("crash", &[&SETTINGS[..], settings].concat())
 }
 
-fn run(scenario: Scenario, backend: Arc<dyn Backend>) -> impl FnMut() {
+fn run(scenario: Case, backend: Arc<dyn Backend>) -> impl FnMut() {
     let registry = registry();
     let factory = registry.named(&scenario.protocol).expect("the protocol exists");
-    let variant = Variant::new(scenario, factory, backend).with_threads(1);
+    let variant = Variant::new(scenario, Some(factory), backend).with_threads(1);
     move || {
         let result = variant.measure(&mut NoProgress).expect("the scenario can run");
         assert!(result.samples(metric::DELIVERY).observed > 0, "writes arrive");

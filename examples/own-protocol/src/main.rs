@@ -34,11 +34,11 @@ pub struct MySettings {
 }
 
 impl Settings for MySettings {
-    fn capabilities(&self) -> ProtocolCapabilities {
-        ProtocolCapabilities {
+    fn subject(&self) -> Subject {
+        Subject {
             period: self.heartbeat_interval,
             gossip_interval: self.heartbeat_interval,
-            ..ProtocolCapabilities::default()
+            ..Subject::default()
         }
     }
 }

@@ -10,7 +10,7 @@ use rumormill_results::{
     format::{NO_VALUE, distinct, time, write_rate},
     metric::{self, RegressionRule},
 };
-use rumormill_scenario::Protocols;
+use rumormill_scenario::{BackendKind, Protocols};
 use serde::Serialize;
 
 use crate::{
@@ -87,7 +87,7 @@ impl LoadComparison {
         let pairs = pairs(tests);
         let settings = setting_differences(tests, &pairs, protocols);
         let is_comparable = settings.experiment_settings.is_empty();
-        let is_simulated = new.conditions().iter().all(|cluster| cluster.backend.has_virtual_time());
+        let is_simulated = new.conditions().iter().all(|cluster| cluster.backend == BackendKind::Sim);
         let min_effect =
             min_effect.unwrap_or(if is_simulated { SIMULATED_TOLERANCE } else { REAL_TOLERANCE });
         let is_doubtful =

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use rumormill_protocol::{Error, ProtocolCapabilities};
-use rumormill_scenario::{Direction, Fault, Scenario, ScenarioBuilder};
+use rumormill_protocol::{Error, Subject};
+use rumormill_scenario::{Case, Direction, Fault, ScenarioBuilder, key};
 
 use crate::fault_space::{FAULT_DURATIONS_SECONDS, all_durations};
 
@@ -152,19 +152,18 @@ impl TestCase {
     }
 
     /// The cost of one run, in simulated node-seconds.
-    pub(crate) fn cost(&self, capabilities: &ProtocolCapabilities) -> f64 {
-        self.nodes as f64 * (self.faults_end() + END_PERIODS * period(capabilities)).as_secs_f64()
+    pub(crate) fn cost(&self, subject: &Subject) -> f64 {
+        self.nodes as f64 * (self.faults_end() + END_PERIODS * period(subject)).as_secs_f64()
     }
 
     /// The checks that have happened by `until`, an offset into the measured phase.
-    pub(crate) fn checks_until(&self, until: Duration, capabilities: &ProtocolCapabilities) -> HealthChecks {
-        let first_write =
-            Self { checks: HealthChecks::WRITE_DURING, ..self.clone() }.write_times(capabilities);
+    pub(crate) fn checks_until(&self, until: Duration, subject: &Subject) -> HealthChecks {
+        let first_write = Self { checks: HealthChecks::WRITE_DURING, ..self.clone() }.write_times(subject);
         HealthChecks {
             write_during: self.checks.write_during && first_write.iter().any(|at| *at <= until),
             write_after: self.checks.write_after
-                && self.faults_end() + WRITE_PERIODS * period(capabilities) <= until,
-            crash: self.checks.crash && self.faults_end() + CRASH_PERIODS * period(capabilities) <= until,
+                && self.faults_end() + WRITE_PERIODS * period(subject) <= until,
+            crash: self.checks.crash && self.faults_end() + CRASH_PERIODS * period(subject) <= until,
         }
     }
 
@@ -177,24 +176,24 @@ impl TestCase {
 
     /// The times of the writes that must reach all nodes. The mid-fault write is skipped for protocols that
     /// don't repair lost writes.
-    fn write_times(&self, capabilities: &ProtocolCapabilities) -> Vec<Duration> {
+    fn write_times(&self, subject: &Subject) -> Vec<Duration> {
         let mut writes = Vec::new();
         let longest = self.faults.iter().max_by_key(|fault| fault.duration);
         if let Some((at, duration)) = longest.and_then(|fault| Some((fault.at, fault.duration?)))
             && self.checks.write_during
-            && !capabilities.may_lose_writes
+            && !subject.may_lose_writes
         {
             writes.push(self.age.unwrap_or_default() + at + duration / 2);
         }
 
         if self.checks.write_after {
-            writes.push(self.faults_end() + WRITE_PERIODS * period(capabilities));
+            writes.push(self.faults_end() + WRITE_PERIODS * period(subject));
         }
         writes
     }
 
-    pub(crate) fn required_writes(&self, capabilities: &ProtocolCapabilities) -> RequiredWrites {
-        let writes = self.write_times(capabilities);
+    pub(crate) fn required_writes(&self, subject: &Subject) -> RequiredWrites {
+        let writes = self.write_times(subject);
         let from = writes.first().copied().unwrap_or_default();
         RequiredWrites {
             first_at: from,
@@ -206,17 +205,17 @@ impl TestCase {
     pub(crate) fn builder(
         &self,
         base: &ScenarioBuilder,
-        capabilities: &ProtocolCapabilities,
+        subject: &Subject,
     ) -> Result<ScenarioBuilder, Error> {
         let mut builder = base.clone();
         let faults_end = self.faults_end();
-        let period = period(capabilities);
+        let period = period(subject);
         let heal = if self.age.is_some() { Duration::ZERO } else { HEAL_PERIODS * period };
 
-        builder.set(&format!("cluster.nodes={}", self.nodes))?;
-        builder.set(&format!("phases.measure={}s", (faults_end + END_PERIODS * period).as_secs_f64()))?;
-        builder.set(&format!("phases.cool_down={}s", heal.as_secs_f64()))?;
-        for at in self.write_times(capabilities) {
+        builder.assign(key::NODES, self.nodes)?;
+        builder.assign(key::MEASURE, faults_end + END_PERIODS * period)?;
+        builder.assign(key::COOL_DOWN, heal)?;
+        for at in self.write_times(subject) {
             builder.add_write(at);
         }
 
@@ -231,16 +230,12 @@ impl TestCase {
         Ok(builder)
     }
 
-    pub(crate) fn scenario(
-        &self,
-        base: &ScenarioBuilder,
-        capabilities: &ProtocolCapabilities,
-    ) -> Result<Scenario, Error> {
-        self.builder(base, capabilities)?.finish()
+    pub(crate) fn scenario(&self, base: &ScenarioBuilder, subject: &Subject) -> Result<Case, Error> {
+        self.builder(base, subject)?.finish()
     }
 }
 
 /// The protocol period, but at least [`PERIOD_MIN`].
-fn period(capabilities: &ProtocolCapabilities) -> Duration {
-    capabilities.period.max(PERIOD_MIN)
+fn period(subject: &Subject) -> Duration {
+    subject.period.max(PERIOD_MIN)
 }

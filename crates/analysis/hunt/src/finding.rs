@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use rumormill_protocol::{Error, RuntimeFailureKind, units};
 use rumormill_results::{Anomaly, Run};
-use rumormill_scenario::Scenario;
+use rumormill_scenario::{Case, key};
 
 use crate::{
     Invariant, RequiredWrites,
@@ -32,7 +32,7 @@ pub struct Finding {
     /// Other faults that violate the same invariant, such as `one node is offline for 8 s`.
     pub others: Vec<String>,
     /// A scenario and seed that reproduce the violation.
-    pub scenario: Scenario,
+    pub scenario: Case,
     /// The same scenario as minimal TOML.
     pub file: String,
     /// The error message if the library crashed or hung, in which case the run has no result.
@@ -94,9 +94,9 @@ impl Counterexample {
                 _ => "the library process exits".to_owned(),
             };
             // Checks scheduled after the failure can't have caused it.
-            let warm_up = case.scenario(runner.base, &runner.capabilities)?.phases.warm_up;
+            let warm_up = case.scenario(runner.base, &runner.subject)?.phases.warm_up;
             let at = Duration::from_nanos(failure.at.nanos()).saturating_sub(warm_up);
-            case.checks = case.checks_until(at, &runner.capabilities);
+            case.checks = case.checks_until(at, &runner.subject);
         }
 
         if matches!(invariant, Invariant::NoFalsePositives) {
@@ -148,11 +148,11 @@ impl Counterexample {
 
     fn describe(&self, runner: &TrialRunner<'_>, description: String) -> Result<Finding, Error> {
         let (id, run) = self.failing_runs(runner).next().expect("a counterexample has a failing run");
-        let mut builder = self.case.builder(runner.base, &runner.capabilities)?;
+        let mut builder = self.case.builder(runner.base, &runner.subject)?;
         let first = builder.clone().finish()?;
-        builder.set(&format!("seed={}", first.seed_of_repetition(id.repetition())))?;
+        builder.assign(key::SEED, first.seed_of_repetition(id.repetition()))?;
         // Without this key, `run` could choose a longer warm-up.
-        builder.set(&format!("phases.warm_up={}", humantime::format_duration(first.phases.warm_up)))?;
+        builder.assign(key::WARM_UP, first.phases.warm_up)?;
 
         Ok(Finding {
             invariant: runner.invariants[self.invariant].clone(),
@@ -161,7 +161,7 @@ impl Counterexample {
             file: format!("# {description}\n{}", builder.to_toml()),
             scenario: builder.finish()?,
             failure: run.failure.as_ref().map(|failure| failure.message.clone()),
-            required_writes: self.case.required_writes(&runner.capabilities),
+            required_writes: self.case.required_writes(&runner.subject),
             description,
         })
     }

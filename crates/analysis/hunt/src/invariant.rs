@@ -4,7 +4,6 @@
 
 use std::{fmt, mem::discriminant};
 
-use rumormill_protocol::LIBRARY;
 use rumormill_results::{Anomaly, AnomalyKind, Run, Threshold, metric};
 
 use crate::{
@@ -62,7 +61,7 @@ impl Invariant {
         }
         let default =
             Self::DEFAULTS.into_iter().find(|(_, default)| discriminant(default) == discriminant(self));
-        default.map_or(LIBRARY, |(name, _)| name).to_owned()
+        default.map_or("library", |(name, _)| name).to_owned()
     }
 
     /// Whether the invariant applies to the run's protocol. For example, nodes without a failure detector are

@@ -3,7 +3,7 @@
 use std::{fmt, time::Duration};
 
 use rumormill_protocol::{RandomStream, derive_seed, seeded_rng, text::list};
-use rumormill_scenario::Scenario;
+use rumormill_scenario::Case;
 
 use crate::{
     case::{HealthChecks, TestCase},
@@ -68,7 +68,7 @@ impl CaseBatch {
 /// `is_fixed` means that the user chose the size.
 pub(crate) fn stages(
     fault_space: &FaultSpace,
-    scenario: &Scenario,
+    scenario: &Case,
     sizes: &[usize],
     is_fixed: bool,
 ) -> Vec<Stage> {

@@ -11,7 +11,7 @@ use std::{
 };
 
 use rumormill_harness::{Interrupted, Registry, SpecialNodes, Variant};
-use rumormill_protocol::{Error, ErrorKind, ProtocolCapabilities, RuntimeFailure, RuntimeFailureKind, Time};
+use rumormill_protocol::{Error, ErrorKind, RuntimeFailure, RuntimeFailureKind, Subject, Time};
 use rumormill_results::Run;
 use rumormill_scenario::ScenarioBuilder;
 use rumormill_sim::simulate_each;
@@ -27,7 +27,7 @@ pub(crate) struct TrialRunner<'a> {
     pub(crate) registry: &'a Registry,
     /// The scenario without faults.
     pub(crate) base: &'a ScenarioBuilder,
-    pub(crate) capabilities: ProtocolCapabilities,
+    pub(crate) subject: Subject,
     pub(crate) special_nodes: Vec<SpecialNodes>,
     /// The most important invariant comes first.
     pub(crate) invariants: Vec<Invariant>,
@@ -183,7 +183,7 @@ impl TrialRunner<'_> {
     fn record(&mut self, id: RunId, run: Result<Run, Error>) -> Result<(), StopReason> {
         let error = match run {
             Ok(variant) => {
-                let required_writes = self.tested[id.case_index].case.required_writes(&self.capabilities);
+                let required_writes = self.tested[id.case_index].case.required_writes(&self.subject);
                 let violated =
                     self.invariants.iter().map(|invariant| invariant.is_violated(&variant, required_writes));
                 let false_positive_us = (variant.details.longest_false_positive_seconds * 1e6) as u64;
@@ -243,7 +243,7 @@ impl TrialRunner<'_> {
             return case_index;
         }
 
-        let variant = match case.scenario(self.base, &self.capabilities) {
+        let variant = match case.scenario(self.base, &self.subject) {
             Ok(scenario) if case.keeps_two_nodes_up() => {
                 rumormill_sim::build_variant(scenario, self.registry).ok()
             }

@@ -9,9 +9,11 @@ use std::{
 };
 
 use rumormill_harness::{Interrupted, Registry};
-use rumormill_protocol::{Error, NodeKind, RuntimeFailureKind};
+use rumormill_protocol::{Error, RuntimeFailureKind, SubjectKind};
 use rumormill_results::Run;
-use rumormill_scenario::{FaultKind, Fidelity, Scenario, ScenarioBuilder};
+use rumormill_scenario::{
+    BackendKind, Case, FaultKind, Fidelity, MeasuredNodes, ScenarioBuilder, Values, key,
+};
 use rumormill_sim::simulate_each;
 use tracing::info;
 
@@ -94,8 +96,8 @@ struct FirstRun {
 
 impl Hunt<'_> {
     /// Whether runs will be slow because they use an external library or a large cluster.
-    pub fn is_slow(scenario: &Scenario, nodes: Option<usize>) -> bool {
-        scenario.node.kind == NodeKind::Library || nodes > Some(QUICK_NODES_MAX)
+    pub fn is_slow(scenario: &Case, nodes: Option<usize>) -> bool {
+        scenario.subject().kind == SubjectKind::Library || nodes > Some(QUICK_NODES_MAX)
     }
 
     /// Runs the search, reporting progress to `on_event`.
@@ -131,7 +133,7 @@ impl Hunt<'_> {
             Some(Err(_)) | None => {}
         }
 
-        if scenario.node.kind == NodeKind::Library {
+        if scenario.subject().kind == SubjectKind::Library {
             invariants.insert(0, Invariant::Library);
         }
         if invariants.iter().any(|invariant| matches!(invariant, Invariant::Values)) {
@@ -151,7 +153,7 @@ impl Hunt<'_> {
         let runner = TrialRunner {
             registry: self.registry,
             base: &base,
-            capabilities: scenario.node.capabilities,
+            subject: scenario.subject().clone(),
             special_nodes,
             invariants,
             is_over,
@@ -173,10 +175,10 @@ impl Hunt<'_> {
     /// to be caught here.
     fn smoke_test(&self, base: &ScenarioBuilder, is_over: &Interrupted) -> Result<FirstRun, Error> {
         let mut sizes = self.nodes.map_or_else(|| NODES.to_vec(), |nodes| vec![nodes]);
-        let capabilities = base.clone().finish()?.node.capabilities;
+        let subject = base.clone().finish()?.subject().clone();
         let variant = loop {
             let fault_free = TestCase::new(sizes[0], Vec::new());
-            match rumormill_sim::build_variant(fault_free.scenario(base, &capabilities)?, self.registry) {
+            match rumormill_sim::build_variant(fault_free.scenario(base, &subject)?, self.registry) {
                 // Some protocols need more nodes than others.
                 Err(_) if sizes.len() > 1 => sizes.remove(0),
                 checked => break checked?,
@@ -191,31 +193,29 @@ impl Hunt<'_> {
     /// The user's scenario, without the default workload and crash round. Test cases bring their own checks.
     fn quiet_conditions(&self) -> Result<ScenarioBuilder, Error> {
         let mut builder = self.conditions.clone();
-        builder.set_defaults(&[
-            "workload.writes_per_second=0",
-            "workload.values=random",
-            "cluster.age=1h",
-            "phases.crash_round=false",
-        ])?;
+        builder.default_to(key::WRITES_PER_SECOND, 0.0)?;
+        builder.default_to(key::VALUES, Values::Random)?;
+        builder.default_to(key::AGE, Duration::from_secs(3_600))?;
+        builder.default_to(key::CRASH_ROUND, false)?;
         Ok(builder)
     }
 
     /// The base scenario with its faults removed.
-    fn base(&self, scenario: &Scenario) -> Result<ScenarioBuilder, Error> {
+    fn base(&self, scenario: &Case) -> Result<ScenarioBuilder, Error> {
         let mut base = self.quiet_conditions()?;
-        base.set("on=sim")?;
+        base.assign(key::ON, BackendKind::Sim)?;
         base.set_faults(&[])?;
 
         // With `auto`, adding or shrinking a fault could change the fidelity too.
-        if scenario.run.fidelity == Fidelity::Auto {
-            base.set("fidelity=message")?;
+        if !base.includes(key::FIDELITY, Fidelity::Quic) {
+            base.assign(key::FIDELITY, Fidelity::Message)?;
         }
 
         if self.invariants.iter().any(|invariant| matches!(invariant, Invariant::Threshold(_))) {
             // Measure only healthy nodes, because faulty ones can't be expected to meet a threshold.
-            base.set("workload.measured_nodes=healthy")?;
+            base.assign(key::MEASURED_NODES, MeasuredNodes::Healthy)?;
             if !scenario.has_writes() {
-                base.set("workload.writes_per_second=1")?;
+                base.assign(key::WRITES_PER_SECOND, 1.0)?;
             }
         }
         Ok(base)
@@ -492,13 +492,13 @@ impl FaultSearch<'_> {
     /// Lists the remaining work, and extrapolates the duration of a full search from the runs so far.
     /// `fault_free` is the smoke test's case.
     fn unfinished(&self, stages: &[Stage], fault_free: &TestCase) -> RemainingWork {
-        let capabilities = &self.runner.capabilities;
-        let mut finished_cost = fault_free.cost(capabilities);
+        let subject = &self.runner.subject;
+        let mut finished_cost = fault_free.cost(subject);
         let mut failing_cost = 0.0f64;
         for TestedCase { case, runs, .. } in &self.runner.tested {
-            finished_cost += runs.len() as f64 * case.cost(capabilities);
+            finished_cost += runs.len() as f64 * case.cost(subject);
             if runs.values().any(|run| run.violated.contains(&true)) {
-                failing_cost = failing_cost.max(case.cost(capabilities));
+                failing_cost = failing_cost.max(case.cost(subject));
             }
         }
 
@@ -507,7 +507,7 @@ impl FaultSearch<'_> {
         for step in stages.iter().flatten() {
             for case in &step.cases {
                 let missing = self.runner.missing_runs(case, step.runs);
-                remaining_cost += missing as f64 * case.cost(capabilities);
+                remaining_cost += missing as f64 * case.cost(subject);
                 if missing > 0 && !untried.contains(&step.subject) {
                     untried.push(step.subject);
                 }

@@ -3,9 +3,10 @@
 //! In virtual time, we rerun the step with one resource doubled (a [`Probe`]) and see whether that helps. In
 //! real time, a resource is blamed only if it was saturated.
 
+use rumormill_protocol::Error;
 use rumormill_recorder::{BUSY_WARNING_FRACTION, LAG_SATURATED_US, LAG_WARNING_US};
 use rumormill_results::{AgentResult, Busiest, LimitCause, Resource, Run, Statistic, VerdictStatus, metric};
-use rumormill_scenario::Scenario;
+use rumormill_scenario::{BackendKind, Case};
 
 use crate::{
     evaluate::StepFailure,
@@ -185,13 +186,11 @@ impl FailedStep {
 }
 
 /// Returns the scenario with one resource doubled, or unchanged if that resource is unlimited.
-pub(crate) fn with_scaled_resource(scenario: &Scenario, scaled_resource: ScaledResource) -> Scenario {
-    let mut scaled = scenario.clone();
-    match scaled_resource {
+pub(crate) fn with_scaled_resource(case: &Case, scaled_resource: ScaledResource) -> Result<Case, Error> {
+    case.derive(|scaled| match scaled_resource {
         ScaledResource::Link => scaled.double_link_rates(),
         ScaledResource::Cpu => scaled.cluster.cpu_per_packet /= 2,
-    }
-    scaled
+    })
 }
 
 /// Describes the harness or machine problem that invalidates a real-time step. Returns `None` if there is
@@ -223,7 +222,7 @@ pub(crate) fn invalidated_by(result: &Run) -> Option<String> {
 }
 
 fn is_real(result: &Run) -> bool {
-    !result.conditions.backend.has_virtual_time()
+    result.conditions.backend != BackendKind::Sim
 }
 
 fn machine_cause(result: &Run) -> Option<LimitCause> {
@@ -252,7 +251,7 @@ fn machine_cause(result: &Run) -> Option<LimitCause> {
 /// The agents, if they have their own hosts.
 fn hosts(result: &Run) -> &[AgentResult] {
     match &result.details.fleet {
-        Some(fleet) if result.conditions.backend.has_hosts() => &fleet.agents,
+        Some(fleet) if result.conditions.backend == BackendKind::Fleet => &fleet.agents,
         _ => &[],
     }
 }

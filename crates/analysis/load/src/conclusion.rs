@@ -100,7 +100,7 @@ fn outcome(
         !matches!(cause, None | Some(LimitCause::Coordinator { .. } | LimitCause::Invalidated { .. }));
     let breaking_point = search.breaking_point();
     LoadResult {
-        variant: test.variant.name.to_owned(),
+        variant: test.variant.name.clone(),
         point: test.point.clone(),
         status: if verdict.status == VerdictStatus::Stopped { Status::Stopped } else { Status::Invalid },
         sustained: sustained.unwrap_or(0.0),

@@ -3,7 +3,10 @@
 use std::time::Duration;
 
 use rumormill_protocol::Error;
-use rumormill_scenario::{RUMORMILL, Scenario, ScenarioBuilder, TYPICAL_CPU_PER_PACKET, Trace};
+use rumormill_scenario::{
+    BackendKind, Case, Owners, Phases, RUMORMILL, Rate, ScenarioBuilder, TYPICAL_CPU_PER_PACKET, Trace,
+    Values, key,
+};
 
 /// The size of a value in bytes.
 const WRITE_BYTES: usize = 1_000;
@@ -29,75 +32,76 @@ const SIMULATED_LONG_STEP: Duration = Duration::from_secs(30);
 pub(crate) const REAL_TIME_LONG_STEP: Duration = Duration::from_secs(15);
 
 /// The simulated uplink rate. A faster link takes more writes to saturate, which slows the simulation.
-const SIMULATED_UPLINK: &str = "10mbit";
+const SIMULATED_UPLINK: Rate = Rate { bits_per_second: Some(10_000_000) };
 
-/// The keys that [`with_defaults`] may set although protocols without state ignore them.
-pub const STATE_KEYS: [&str; 2] = ["cluster.owners", "cluster.keys_per_node"];
+/// The keys that [`add_defaults`] may set although protocols without state ignore them.
+pub const STATE_KEYS: [&str; 2] = [key::OWNERS.path, key::KEYS_PER_NODE.path];
 
-/// Resolves a case with the load test's defaults. Pass `has_full_state` if any case uses full-state sync.
+/// Gives a case the load test's defaults. Pass `has_full_state` if any case uses full-state sync.
 ///
 /// # Errors
 /// If the scenario is not valid.
-pub fn with_defaults(mut builder: ScenarioBuilder, has_full_state: bool) -> Result<Scenario, Error> {
+pub fn add_defaults(builder: &mut ScenarioBuilder, has_full_state: bool) -> Result<(), Error> {
     // Compressible values would hide the limit of a link.
-    builder.set_defaults(&["workload.values=random", "cluster.age=1h"])?;
-    builder.set_defaults(&["phases.cool_down=30s", "phases.crash_round=false"])?;
+    builder.default_to(key::VALUES, Values::Random)?;
+    builder.default_to(key::AGE, Duration::from_secs(3_600))?;
+    builder.default_to(key::COOL_DOWN, Phases::FULL_COOL_DOWN_MIN)?;
+    builder.default_to(key::CRASH_ROUND, false)?;
     if !builder.has_value_size() {
         builder.set_default_size(WRITE_BYTES)?;
     }
 
-    let scenario = builder.clone().finish()?;
+    let case = builder.clone().finish()?;
     // Real nodes that are compared with a simulation get the same defaults.
-    let is_simulated = builder.values_of("on").iter().any(|backend| backend == "sim");
-    if scenario.workload.writes_per_second == 0.0 {
-        builder.set(&format!("workload.writes_per_second={FIRST_RATE}"))?;
+    let is_simulated = builder.includes(key::ON, BackendKind::Sim);
+    if case.workload.writes_per_second == 0.0 {
+        builder.assign(key::WRITES_PER_SECOND, FIRST_RATE)?;
     }
 
     if !builder.has_state_size() {
         let cluster_keys = if has_full_state {
             FULL_STATE_KEYS
         } else if !is_simulated
-            && !has_limited_resource(&scenario)
+            && !has_limited_resource(&case)
             && builder.protocol_names().iter().all(|name| name == RUMORMILL)
         {
-            KEYS.max(REAL_STATE_BYTES / scenario.cluster.value_bytes.max(WRITE_BYTES))
+            KEYS.max(REAL_STATE_BYTES / case.cluster.value_bytes.max(WRITE_BYTES))
         } else {
             KEYS
         };
 
-        let writers = scenario.workload.writers.nodes().len();
+        let writers = case.writers().len();
         let keys = cluster_keys.div_ceil(writers).clamp(KEYS_PER_NODE_MIN, KEYS_PER_NODE_MAX);
-        if writers < scenario.cluster.nodes {
-            builder.set_defaults(&["cluster.owners=writers"])?;
+        if writers < case.cluster.nodes {
+            builder.default_to(key::OWNERS, Owners::Writers)?;
         }
-        builder.set(&format!("cluster.keys_per_node={keys}"))?;
+        builder.assign(key::KEYS_PER_NODE, keys)?;
     }
 
     // Scheduled faults, joins and writes must fit in the long step, so don't shorten it if there are any.
-    if scenario.stages.is_empty() {
-        let is_short = !is_simulated && !crate::plan::has_events(&scenario);
+    if case.stages.is_empty() {
+        let is_short = !is_simulated && !crate::plan::has_events(&case);
         let long_step = if is_short { REAL_TIME_LONG_STEP } else { SIMULATED_LONG_STEP };
         let seconds = long_step.max(builder.trace().map(Trace::duration).unwrap_or_default()).as_secs();
-        builder.set_defaults(&[&format!("phases.measure={seconds}s")])?;
+        builder.default_to(key::MEASURE, Duration::from_secs(seconds))?;
     }
 
     // With unlimited links and CPUs, a simulated cluster would have no resource to saturate.
-    if is_simulated && !has_limited_resource(&scenario) {
-        builder.set(&format!("network.rate={SIMULATED_UPLINK}"))?;
-        builder.set(&format!("cluster.cpu_per_packet={}us", TYPICAL_CPU_PER_PACKET.as_micros()))?;
+    if is_simulated && !has_limited_resource(&case) {
+        builder.assign(key::UPLINK_RATE, SIMULATED_UPLINK)?;
+        builder.assign(key::CPU_PER_PACKET, TYPICAL_CPU_PER_PACKET)?;
     }
 
-    // The default warm-up is only a minimum.
-    builder.set_defaults(&["phases.warm_up=2s"])?;
-    Ok(Scenario { has_fixed_warm_up: scenario.has_fixed_warm_up, ..builder.finish()? })
+    builder.adapt_warm_up(Duration::from_secs(2));
+    Ok(())
 }
 
 /// Whether the scenario limits a link or the CPU of a node.
-fn has_limited_resource(scenario: &Scenario) -> bool {
-    let network = &scenario.network;
+fn has_limited_resource(case: &Case) -> bool {
+    let network = &case.network;
 
     network.rate.bits_per_second.or(network.downlink_rate.bits_per_second).is_some()
-        || scenario.group_link_rates().next().is_some()
-        || scenario.network_paths().any(|path| path.rate.bits_per_second.is_some())
-        || !scenario.cluster.cpu_per_packet.is_zero()
+        || case.group_link_rates().next().is_some()
+        || case.network_paths().any(|path| path.rate.bits_per_second.is_some())
+        || !case.cluster.cpu_per_packet.is_zero()
 }

@@ -2,12 +2,13 @@
 
 use std::fmt;
 
-use rumormill_protocol::{NodeKind, Unit, units};
+use rumormill_protocol::{SubjectKind, Unit, units};
 use rumormill_results::{
     FleetResult, LoadStep, Metric, Run, StepPurpose, Threshold, Value,
     format::{distinct, writes_per_second},
     metric,
 };
+use rumormill_scenario::BackendKind;
 
 use crate::search::NextStep;
 
@@ -105,7 +106,7 @@ fn link_utilization(run: &Run) -> Option<f64> {
 }
 
 fn cpu_utilization(run: &Run) -> Option<f64> {
-    if run.conditions.backend.has_virtual_time() {
+    if run.conditions.backend == BackendKind::Sim {
         run.metrics.number(metric::NODE_CPU)
     } else {
         run.details.usage.machine_busy_fraction
@@ -113,7 +114,12 @@ fn cpu_utilization(run: &Run) -> Option<f64> {
 }
 
 /// Returns the reasons why a step failed, or nothing if it passed.
-pub(crate) fn failures(step: NextStep, result: &Run, thresholds: &[Threshold]) -> Vec<StepFailure> {
+pub(crate) fn failures(
+    kind: SubjectKind,
+    step: NextStep,
+    result: &Run,
+    thresholds: &[Threshold],
+) -> Vec<StepFailure> {
     let arrived_fraction = result.details.arrived_fraction;
     let superseded_fraction = result.metrics.or_zero(metric::SUPERSEDED);
     let rejected = result.metrics.or_zero(metric::REJECTED_WRITES);
@@ -149,7 +155,7 @@ pub(crate) fn failures(step: NextStep, result: &Run, thresholds: &[Threshold]) -
     if superseded_fraction > SUPERSEDED_MAX {
         failures.push(StepFailure::Superseded { fraction: superseded_fraction });
     }
-    if NodeKind::from_name(&result.labels.protocol) == NodeKind::Library
+    if kind == SubjectKind::Library
         && result.metrics.count(metric::DIVERGED) + result.metrics.count(metric::LOST_KEYS) > 0
     {
         failures.push(StepFailure::Corrupted);
@@ -188,7 +194,12 @@ mod tests {
         run.metrics.set(metric::WRITES, 1_000);
         run.details.arrived_fraction = 1.0;
         change(&mut run);
-        failures(NextStep { rate: 10.0, length: StepLength::Long, repetition: 0 }, &run, &[])
+        failures(
+            SubjectKind::Linked,
+            NextStep { rate: 10.0, length: StepLength::Long, repetition: 0 },
+            &run,
+            &[],
+        )
     }
 
     #[test]

@@ -16,6 +16,6 @@ mod run;
 mod search;
 mod variant_test;
 
-pub use defaults::{STATE_KEYS, with_defaults};
+pub use defaults::{STATE_KEYS, add_defaults};
 pub use load_test::LoadTest;
 pub use run::measure_and_save;

@@ -1,15 +1,14 @@
 //! Describes and validates a load test.
 
 use rumormill_harness::{Registry, Variant};
-use rumormill_protocol::Error;
+use rumormill_protocol::{Error, Features};
 use rumormill_results::{MetricGroup, Origin, Threshold, format::write_rate, metric};
-use rumormill_scenario::{WRITES_PER_SECOND_MAX, changed_settings};
+use rumormill_scenario::{Setting, WRITES_PER_SECOND_MAX, changed_settings, key};
 
 use crate::{light_load::limits_convergence, plan::changes_cluster, search::RATE_MIN};
 
 /// Settings that the search replaces, and so are omitted from the result.
-const UNLISTED_SETTINGS: [&str; 3] =
-    ["phases.crash_round=", "workload.writes_per_second=", "phases.warm_up="];
+const UNLISTED_SETTINGS: [&str; 3] = [key::CRASH_ROUND.path, key::WRITES_PER_SECOND.path, key::WARM_UP.path];
 
 /// The load tests of a command.
 pub struct LoadTest<'a> {
@@ -35,8 +34,8 @@ impl LoadTest<'_> {
     }
 
     fn check_variant(&self, variant: &Variant) -> Result<(), Error> {
-        let scenario = &variant.scenario;
-        let first_rate = scenario.workload.writes_per_second;
+        let case = &variant.case;
+        let first_rate = case.workload.writes_per_second;
         let max_rate = self.last_rate();
         let needs_fault = |threshold: &&Threshold| {
             threshold.metric().group == MetricGroup::CatchUp
@@ -44,12 +43,15 @@ impl LoadTest<'_> {
                     && matches!(threshold.metric().group, MetricGroup::Detection | MetricGroup::Churn)
         };
 
-        Err(if !scenario.stages.is_empty() {
+        Err(if !case.stages.is_empty() {
             Error::input("`load` chooses its own rates and cannot use `[[stage]]` tables")
                 .hint("remove them, or use `rumormill run`")
-        } else if !scenario.has_writes() {
+        } else if !case.has_writes() {
             Error::input(format!("cannot load test `{}` because it does not support writes", variant.name))
                 .hint("choose another protocol")
+        } else if (case.unsupported() | case.skipped()).contains(Features::DELETES) {
+            let problem = format!("is set, but `{}` does not support deletes", case.protocol);
+            Error::conflict("workload.delete_fraction", problem, "set it to 0, or choose another protocol")
         } else if first_rate < RATE_MIN {
             Error::input(format!("invalid value {first_rate} for `--rate`"))
                 .hint(format!("expected at least {RATE_MIN}, so that each step has enough writes"))
@@ -59,7 +61,7 @@ impl LoadTest<'_> {
                 write_rate(first_rate),
                 write_rate(WRITES_PER_SECOND_MAX)
             ))
-        } else if !changes_cluster(scenario)
+        } else if !changes_cluster(case)
             && let Some(threshold) = self.thresholds.iter().find(needs_fault)
         {
             let preset = if threshold.metric().group == MetricGroup::CatchUp { "new-node" } else { "crash" };
@@ -68,10 +70,10 @@ impl LoadTest<'_> {
         } else if let Some(threshold) = self.thresholds.iter().find(|threshold| is_backward(threshold)) {
             Error::input(format!("invalid threshold `{threshold}`"))
                 .hint("expected a minimum rate, such as 'sustained >= 200'")
-        } else if scenario.workload.hot_keys > 0 {
+        } else if case.workload.hot_keys > 0 {
             Error::input("`workload.hot_keys` limits the write rate, so `load` cannot raise it")
                 .hint("remove the key, or use `rumormill run`")
-        } else if !scenario.is_stable() && !self.thresholds_of(variant).any(limits_convergence) {
+        } else if !case.is_stable() && !self.thresholds_of(variant).any(limits_convergence) {
             Error::input("`load` needs a convergence threshold, because the scenario has faults or churn")
                 .hint("they delay writes at any rate, so allow for that, as in `--threshold 'convergence-p99 <= 10s'`")
         } else {
@@ -79,20 +81,20 @@ impl LoadTest<'_> {
         })
     }
 
-    pub(crate) fn changed_settings(variant: &Variant, registry: &Registry) -> Vec<String> {
+    pub(crate) fn changed_settings(variant: &Variant, registry: &Registry) -> Vec<Setting> {
         let origin = Origin {
-            scenario_toml: variant.scenario.to_toml(),
-            changed_settings: changed_settings(&variant.scenario, registry.protocols()),
+            scenario_toml: variant.case.to_toml(),
+            changed_settings: changed_settings(&variant.case, registry.protocols()),
             ..Origin::default()
         };
         let mut settings = origin.public_settings();
-        settings.retain(|setting| !UNLISTED_SETTINGS.iter().any(|key| setting.starts_with(key)));
+        settings.retain(|setting| !UNLISTED_SETTINGS.contains(&setting.key.as_str()));
         settings
     }
 
     /// The thresholds that apply to a variant.
     pub(crate) fn thresholds_of(&self, variant: &Variant) -> impl Iterator<Item = &Threshold> {
-        self.thresholds.iter().filter(|one| variant.point.is_selected(variant.name, one.selector()))
+        self.thresholds.iter().filter(|one| variant.point.is_selected(&variant.name, one.selector()))
     }
 
     pub(crate) fn last_rate(&self) -> f64 {

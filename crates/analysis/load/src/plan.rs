@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use rumormill_scenario::{FaultPlan, Phases, Scenario, WriteStage};
+use rumormill_protocol::Error;
+use rumormill_scenario::{Case, Phases, Scenario, WriteStage};
 
 use crate::{
     defaults::{FIRST_RATE, REAL_TIME_LONG_STEP},
@@ -55,23 +56,37 @@ const STEP_LENGTHS: u64 = 3;
 /// Builds the step scenarios for one variant.
 pub(crate) struct StepPlan {
     /// The scenario for a long step at the starting rate.
-    pub(crate) scenario: Scenario,
+    pub(crate) case: Case,
     pub(crate) is_simulated: bool,
     pub(crate) has_agents: bool,
 }
 
 impl StepPlan {
     /// Builds a step's scenario. `latency` is the convergence latency at a light load, once it is known.
-    pub(crate) fn step_scenario(&self, next_step: NextStep, latency: Option<Duration>) -> Scenario {
+    pub(crate) fn step_case(&self, next_step: NextStep, latency: Option<Duration>) -> Result<Case, Error> {
+        let with_seed = |seed| {
+            self.case.derive(|step| {
+                self.configure(step, next_step, latency);
+                step.run.seed = seed;
+            })
+        };
+
+        // With some seeds, more nodes would leave than exist.
+        let repetition = next_step.repetition * STEP_LENGTHS + next_step.length as u64;
+        with_seed(self.case.seed_of_repetition(repetition)).or_else(|_| with_seed(self.case.run.seed))
+    }
+
+    fn configure(&self, step: &mut Scenario, next_step: NextStep, latency: Option<Duration>) {
         let whole_seconds = latency.unwrap_or_default().as_secs_f64().ceil();
         let settling = Duration::from_secs_f64(whole_seconds).clamp(WARM_UP_MIN, WARM_UP_MAX);
 
-        let mut step =
-            if next_step.is_long() { self.scenario.clone() } else { without_events(&self.scenario) };
+        if !next_step.is_long() {
+            remove_events(step);
+        }
         step.phases.crash_round = false;
         step.phases.warm_up = step.phases.warm_up.max(settling);
         step.phases.measure = self.measured_time(next_step, settling);
-        if let Some(latency) = latency.filter(|_| !has_events(&step)) {
+        if let Some(latency) = latency.filter(|_| !next_step.is_long() || !has_events(&self.case)) {
             // Waiting for a backlog wouldn't make an overloaded step pass.
             let recovery = if self.is_simulated { Phases::FULL_COOL_DOWN_MIN / 2 } else { RECOVERY };
             step.phases.cool_down = recovery.max(latency * LATENCIES_MIN).min(step.phases.cool_down);
@@ -79,7 +94,7 @@ impl StepPlan {
 
         // A tree floods every link with its first writes, so simulated links get those at a low rate. Slower protocols
         // need the full rate to reach their steady state, and so does the batching of real nodes.
-        let is_periodic = step.node.capabilities.sync.is_some_and(|sync| sync.interval.is_some());
+        let is_periodic = step.subject().sync.is_some_and(|sync| sync.interval.is_some());
         step.workload.writes_per_second = next_step.rate;
         if next_step.rate > FIRST_RATE && settling == WARM_UP_MIN && !is_periodic {
             if self.is_simulated {
@@ -89,22 +104,16 @@ impl StepPlan {
                 step.phases.warm_up = step.phases.warm_up.max(AGENT_WARM_UP);
             }
         }
-
-        // With some seeds, more nodes would leave than exist.
-        let mut reseeded = step.clone();
-        reseeded.run.seed =
-            step.seed_of_repetition(next_step.repetition * STEP_LENGTHS + next_step.length as u64);
-        if reseeded.update_plan().is_ok() { reseeded } else { step }
     }
 
     fn measured_time(&self, next_step: NextStep, latency: Duration) -> Duration {
-        let requested_duration = self.scenario.phases.measure;
+        let requested_duration = self.case.phases.measure;
         let time_for = |writes: f64| {
             let seconds = (writes / next_step.rate).ceil();
             Duration::from_secs_f64(seconds.min(LONG_MAX.as_secs_f64()))
         };
         let cheap_writes = if self.is_simulated {
-            LONG_DELIVERIES / self.scenario.cluster.nodes.max(ASSUMED_NODES_MIN) as f64
+            LONG_DELIVERIES / self.case.cluster.nodes.max(ASSUMED_NODES_MIN) as f64
         } else {
             0.0
         };
@@ -112,7 +121,7 @@ impl StepPlan {
         // Don't extend a real-time step that the user has deliberately shortened.
         let is_shortened = !self.is_simulated && requested_duration < REAL_TIME_LONG_STEP;
         // A longer step would dilute the faults, and joins and leaves are planned only for the requested duration.
-        let is_stable = self.scenario.is_stable();
+        let is_stable = self.case.is_stable();
         let long_duration = if is_shortened || !is_stable {
             requested_duration
         } else {
@@ -136,25 +145,21 @@ impl StepPlan {
 
 /// Whether a scenario has faults, joins, leaves, proposals or writes at fixed times. Only long steps have
 /// them.
-pub(crate) fn has_events(scenario: &Scenario) -> bool {
-    changes_cluster(scenario) || !scenario.writes.is_empty()
+pub(crate) fn has_events(case: &Case) -> bool {
+    changes_cluster(case) || !case.writes.is_empty()
 }
 
 /// Whether this scenario has faults, joins, leaves or proposals.
-pub(crate) fn changes_cluster(scenario: &Scenario) -> bool {
-    !scenario.is_stable() || scenario.workload.proposals_per_second > 0.0
+pub(crate) fn changes_cluster(case: &Case) -> bool {
+    !case.is_stable() || case.workload.proposals_per_second > 0.0
 }
 
-fn without_events(scenario: &Scenario) -> Scenario {
-    let mut quiet = scenario.clone();
-    quiet.faults.clear();
-    quiet.writes.clear();
-    quiet.workload.trace = None;
-    quiet.workload.joins_per_second = 0.0;
-    quiet.workload.leaves_per_second = 0.0;
-    quiet.workload.proposals_per_second = 0.0;
-    quiet.phases.fault_lead_time = Duration::ZERO;
-
-    quiet.plan = FaultPlan::default();
-    quiet
+fn remove_events(step: &mut Scenario) {
+    step.faults.clear();
+    step.writes.clear();
+    step.workload.trace = None;
+    step.workload.joins_per_second = 0.0;
+    step.workload.leaves_per_second = 0.0;
+    step.workload.proposals_per_second = 0.0;
+    step.phases.fault_lead_time = Duration::ZERO;
 }

@@ -27,7 +27,7 @@ pub fn measure_and_save(
     registry: &Registry,
     progress: &mut dyn SweepProgress,
 ) -> Result<Outcome, Error> {
-    let name = &test.variants[0].scenario.name;
+    let name = &test.variants[0].case.name;
     let variants = test.variants.iter().map(|variant| VariantTest::new(test, variant, registry));
     let mut session = Session {
         tests: variants.collect(),
@@ -113,7 +113,7 @@ impl Session<'_> {
     }
 
     fn measure(&mut self, index: usize, trial: &Trial) -> Result<(), Error> {
-        let variant = Variant { scenario: trial.scenario.clone(), ..self.tests[index].variant.clone() };
+        let variant = self.tests[index].variant_for(trial)?;
         let label = self.announce(index, trial);
         let row = self.add_row(index, &variant, trial.step.rate)?;
 
@@ -137,10 +137,10 @@ impl Session<'_> {
     /// Shows that a step begins, and returns its label.
     fn announce(&mut self, index: usize, trial: &Trial) -> String {
         let VariantTest { variant, point, .. } = self.tests[index];
-        let name = point.row_name(variant.name);
+        let name = point.row_name(&variant.name);
         if self.followed.replace(index) != Some(index) {
-            self.progress.begin_run(variant.name, &name);
-            if let Some(rate) = variant.backend.recordable_writes_per_second(&variant.scenario) {
+            self.progress.begin_run(&variant.name, &name);
+            if let Some(rate) = variant.backend.recordable_writes_per_second(&variant.case) {
                 self.progress.notify(&format!(
                     "{name}: the coordinator can record at most about {}",
                     writes_per_second(rate)
@@ -159,7 +159,7 @@ impl Session<'_> {
         let row = self.steps.len();
         let own = [("step", (row + 1).to_string()), ("workload.writes_per_second", rate.to_string())];
         let point = self.tests[test].point.pairs().chain(own).collect();
-        self.builder.plan([(point, variant.name.to_owned(), variant.scenario.run.seed)]);
+        self.builder.plan([(point, variant.name.clone(), variant.case.run.seed)]);
         self.steps.push(LoadStep { test, rate, purpose: StepPurpose::Discarded, ..LoadStep::default() });
 
         let outline = self.builder.outline();

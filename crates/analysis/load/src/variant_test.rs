@@ -1,11 +1,12 @@
 //! The load test of one variant: which step comes next, and what the finished ones have shown.
 
 use rumormill_harness::{Registry, Variant};
+use rumormill_protocol::Error;
 use rumormill_results::{
     LimitCause, LoadStep, MetricGroup, Point, Problem, Recording, Run, StepPurpose, Threshold, Verdict,
     metric,
 };
-use rumormill_scenario::Scenario;
+use rumormill_scenario::{Mode, Setting};
 
 use crate::{
     LoadTest,
@@ -29,7 +30,7 @@ const FRAGMENTATION_FACTOR: f64 = 1.25;
 pub(crate) struct VariantTest<'a> {
     pub(crate) variant: &'a Variant,
     pub(crate) point: &'a Point,
-    pub(crate) changed_settings: Vec<String>,
+    pub(crate) changed_settings: Vec<Setting>,
     /// The user's thresholds on a step.
     pub(crate) step_thresholds: Vec<Threshold>,
     /// The user's thresholds on the outcome, such as `sustained >= 200`.
@@ -50,21 +51,20 @@ pub(crate) struct VariantTest<'a> {
     disturbances: Vec<String>,
 }
 
-/// A step that is ready to run.
+/// A step of the search or of the diagnosis.
 pub(crate) struct Trial {
     pub(crate) step: NextStep,
     pub(crate) scaled_resource: Option<ScaledResource>,
-    pub(crate) scenario: Scenario,
 }
 
 impl<'a> VariantTest<'a> {
     pub(crate) fn new(test: &LoadTest<'_>, variant: &'a Variant, registry: &Registry) -> Self {
         let (rate_thresholds, step_thresholds): (Vec<_>, Vec<_>) =
             test.thresholds_of(variant).cloned().partition(|one| one.metric().group == MetricGroup::Load);
-        let is_simulated = variant.backend.name().has_virtual_time();
-        let has_agents = variant.backend.recordable_writes_per_second(&variant.scenario).is_some();
-        let first_rate = variant.scenario.workload.writes_per_second;
-        let plan = StepPlan { scenario: variant.scenario.clone(), is_simulated, has_agents };
+        let is_simulated = variant.case.mode().is_simulated();
+        let has_agents = variant.backend.recordable_writes_per_second(&variant.case).is_some();
+        let first_rate = variant.case.workload.writes_per_second;
+        let plan = StepPlan { case: variant.case.clone(), is_simulated, has_agents };
 
         let usable_bytes = test.usable_memory_bytes;
         let max_rate = highest_fitting_rate(variant, &plan, test.last_rate(), usable_bytes);
@@ -94,29 +94,36 @@ impl<'a> VariantTest<'a> {
             return None;
         }
 
-        let scenario = |step| self.plan.step_scenario(step, self.light_load.latency);
         if let Some(step) = self.light_load.next.or_else(|| self.search.next()) {
-            return Some(Trial { step, scaled_resource: None, scenario: scenario(step) });
+            return Some(Trial { step, scaled_resource: None });
         }
 
         let failed = self.lowest_failed()?;
         let Diagnosis::NeedsProbe(resource, rate) = failed.diagnose(&self.probes) else { return None };
         let step = NextStep { rate, ..failed.step };
-        Some(Trial {
-            step,
-            scaled_resource: Some(resource),
-            scenario: with_scaled_resource(&scenario(step), resource),
-        })
+        Some(Trial { step, scaled_resource: Some(resource) })
+    }
+
+    /// The variant that runs a trial.
+    pub(crate) fn variant_for(&self, trial: &Trial) -> Result<Variant, Error> {
+        let mut case = self.plan.step_case(trial.step, self.light_load.latency)?;
+        if let Some(resource) = trial.scaled_resource {
+            case = with_scaled_resource(&case, resource)?;
+        }
+        Ok(Variant { case, ..self.variant.clone() })
     }
 
     /// Records the result of a trial. `index` is that of this test in the summary.
     pub(crate) fn record(&mut self, index: usize, trial: &Trial, run: &Run) -> LoadStep {
-        let Trial { step, scaled_resource, .. } = *trial;
+        let Trial { step, scaled_resource } = *trial;
         let is_light_load = self.light_load.next.is_some();
 
         // The default limit is still unknown at the light load.
-        let mut failures =
-            if is_light_load { evaluate::failures(step, run, &[]) } else { self.failures(step, run) };
+        let mut failures = if is_light_load {
+            evaluate::failures(self.variant.case.subject().kind, step, run, &[])
+        } else {
+            self.failures(step, run)
+        };
         if failures.is_empty() && step.is_long() && scaled_resource.is_none() {
             failures.extend(self.check_sample_size(trial));
         }
@@ -167,7 +174,8 @@ impl<'a> VariantTest<'a> {
     }
 
     fn failures(&self, step: NextStep, run: &Run) -> Vec<StepFailure> {
-        let mut failures = evaluate::failures(step, run, &self.all_step_thresholds());
+        let mut failures =
+            evaluate::failures(self.variant.case.subject().kind, step, run, &self.all_step_thresholds());
         if failures.is_empty() {
             failures.extend(evaluate::missing_samples(run, &self.step_thresholds));
         }
@@ -177,7 +185,8 @@ impl<'a> VariantTest<'a> {
     /// Real time, faults and churn limit the length of a step, so a lower rate may merely hide the losses of a
     /// higher one.
     fn check_sample_size(&self, trial: &Trial) -> Option<StepFailure> {
-        let writes = (trial.step.rate * trial.scenario.phases.measure.as_secs_f64()).round();
+        let case = self.plan.step_case(trial.step, self.light_load.latency).ok()?;
+        let writes = (trial.step.rate * case.phases.measure.as_secs_f64()).round();
         if writes >= CONCLUSIVE_WRITES {
             return None;
         }
@@ -235,16 +244,19 @@ impl<'a> VariantTest<'a> {
 /// the starting rate, which the backend has already checked.
 fn highest_fitting_rate(variant: &Variant, plan: &StepPlan, max_rate: f64, usable_bytes: f64) -> f64 {
     // Each agent checks the memory of its own host.
-    if variant.backend.name().has_hosts() {
+    if variant.case.mode() == Mode::Hosts {
         return max_rate;
     }
 
     let fits = |rate: f64| {
         let step = NextStep { rate: rate * RATE_HEADROOM, length: StepLength::Long, repetition: 0 };
-        let needs = Variant { scenario: plan.step_scenario(step, None), ..variant.clone() }.needs();
-        needs.memory_bytes.is_none_or(|bytes| bytes * FRAGMENTATION_FACTOR <= usable_bytes)
+        let needs = plan.step_case(step, None).map(|case| Variant { case, ..variant.clone() }.needs());
+        needs
+            .unwrap_or_default()
+            .memory_bytes
+            .is_none_or(|bytes| bytes * FRAGMENTATION_FACTOR <= usable_bytes)
     };
-    let first_rate = variant.scenario.workload.writes_per_second;
+    let first_rate = variant.case.workload.writes_per_second;
     let mut rate = max_rate;
     while rate > first_rate && !fits(rate) {
         rate = rounded(rate * 0.9);

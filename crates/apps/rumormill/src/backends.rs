@@ -14,10 +14,10 @@ use fleet::{FleetOptions, VERSION};
 use rumormill_fleet::Processes;
 use rumormill_harness::{Backend, Variant, cores};
 use rumormill_local::{Capacity, Local};
-use rumormill_node::NodeSettings;
+use rumormill_node::{NodeSettings, SyncStrategy};
 use rumormill_protocol::Error;
 use rumormill_results::Point;
-use rumormill_scenario::{BackendKind, Matrix, REAL_FULL_STATE_NODES_MAX, Scenario};
+use rumormill_scenario::{BackendKind, Case, Matrix, REAL_FULL_STATE_NODES_MAX, ScenarioBuilder, key};
 use rumormill_sim::Sim;
 
 use crate::{
@@ -27,7 +27,7 @@ use crate::{
 
 /// Creates the scenario's backend, for any protocol other than an external program.
 pub(crate) fn create(
-    scenario: &Scenario,
+    case: &Case,
     options: &BackendOptions,
     fleet: &FleetOptions,
 ) -> Result<Arc<dyn Backend>, Error> {
@@ -35,8 +35,8 @@ pub(crate) fn create(
     // Simulator threads spin while they wait for each other, so each one needs its own core.
     let shards = threads.map(|threads| threads.min(cores()));
 
-    Ok(match (scenario.run.on, processes.unwrap_or(1)) {
-        (BackendKind::Sim, _) => Arc::new(Sim { shards, force, ..Sim::from_settings(&scenario.run) }),
+    Ok(match (case.mode().backend(), processes.unwrap_or(1)) {
+        (BackendKind::Sim, _) => Arc::new(Sim { shards, force }),
         (BackendKind::Local, 1) => Arc::new(Local { force, threads: None }),
         (BackendKind::Local, processes) => Arc::new(Processes::new(
             Capacity { processes, force },
@@ -44,9 +44,9 @@ pub(crate) fn create(
             output::print_note,
             log::active_filter(),
         )),
-        (BackendKind::Fleet, _) => Arc::new(fleet.fleet(&scenario.name, force)?),
+        (BackendKind::Fleet, _) => Arc::new(fleet.fleet(&case.name, force)?),
         (BackendKind::Programs, _) => {
-            let problem = format!("`{}` cannot run on the `programs` backend", scenario.protocol);
+            let problem = format!("`{}` cannot run on the `programs` backend", case.protocol);
             return Err(
                 Error::input(problem).hint("choose another with `--on`, or name a recipe with `--program`")
             );
@@ -54,23 +54,18 @@ pub(crate) fn create(
     })
 }
 
-/// Moves each point at which `full` runs on too many real nodes to the simulator, and returns whether there
-/// is one. The rule is a fixed cluster size, so that a command measures the same thing on every machine.
-pub(crate) fn simulate_large_clusters(matrix: &mut Matrix) -> bool {
-    let is_too_large = |scenario: &Scenario| {
-        scenario.total_nodes() > REAL_FULL_STATE_NODES_MAX
-            && scenario.node.get::<NodeSettings>().is_some_and(|node| node.sync.sends_full_state())
-    };
-    let points = Point::all(matrix);
-    let large = matrix.cases.iter().zip(&points).filter(|(case, _)| is_too_large(&case.scenario));
-    let large: Vec<_> = large.map(|(_, point)| point).collect();
-
-    for (case, point) in matrix.cases.iter_mut().zip(&points) {
-        if large.iter().any(|other| other.agrees_with(point)) {
-            case.scenario.run.on = BackendKind::Sim;
-        }
+/// Moves a case to the simulator if `full` would run on too many real nodes at its point. The rule is a fixed cluster
+/// size, so that a command measures the same thing on every machine.
+pub(crate) fn simulate_if_large(case: &mut ScenarioBuilder) -> Result<(), Error> {
+    let own = case.subjects().into_iter().filter_map(|subject| Some(subject.sync?.strategy.to_owned()));
+    let mut strategies =
+        own.chain(case.values_of(key::SYNC.path)).filter_map(|name| SyncStrategy::named(&name));
+    if strategies.any(SyncStrategy::sends_full_state)
+        && case.clone().finish()?.total_nodes() > REAL_FULL_STATE_NODES_MAX
+    {
+        case.assign(key::ON, BackendKind::Sim)?;
     }
-    !large.is_empty()
+    Ok(())
 }
 
 /// Rejects options for a backend that none of the variants use.
@@ -79,7 +74,7 @@ pub(crate) fn reject_unused_options(
     options: &BackendOptions,
     fleet: &FleetOptions,
 ) -> Result<(), Error> {
-    let used: Vec<_> = variants.iter().map(|variant| variant.backend.name()).collect();
+    let used: Vec<_> = variants.iter().map(|variant| variant.case.mode().backend()).collect();
     let unless_used = |backend, option: Option<&'static str>| option.filter(|_| !used.contains(&backend));
 
     Err(if let Some(option) = unless_used(BackendKind::Fleet, fleet.first_given()) {
@@ -89,7 +84,7 @@ pub(crate) fn reject_unused_options(
         Error::input(format!("`{option}` only applies to simulations")).hint("add `--on sim`")
     } else if options.processes.is_some() && !used.contains(&BackendKind::Local) {
         Error::input("`--processes` only applies to the `local` backend").hint("use `--on local`")
-    } else if options.clock.is_some() && used.iter().all(|backend| backend.has_virtual_time()) {
+    } else if options.clock.is_some() && used.iter().all(|backend| *backend == BackendKind::Sim) {
         Error::input("`--clock` only applies to real nodes, not to simulations")
             .hint("remove `--clock`, or use `--on local`")
     } else {

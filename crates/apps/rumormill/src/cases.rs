@@ -1,15 +1,15 @@
 //! Turns the options of `run`, `compare` and `load` into a matrix, and binds its cases to their backends.
 
 mod unread_axes;
-mod warm_up;
 
 use std::{collections::BTreeMap, path::Path};
 
 use clap::Args;
+use rumormill_external::LIBRARY;
 use rumormill_harness::{Registry, Variant, comparison};
-use rumormill_protocol::Error;
+use rumormill_protocol::{Error, SubjectKind};
 use rumormill_results::{Metric, Point, Threshold, check_selector, metric};
-use rumormill_scenario::{Clock, Matrix, Scenario, ScenarioBuilder};
+use rumormill_scenario::{Boot, Case, Clock, Matrix, ScenarioBuilder, Values, key};
 
 use crate::{
     backends::{self, fleet::FleetOptions, programs},
@@ -47,7 +47,7 @@ impl CaseOptions {
     /// Applies the scenario file or preset, the options, and the defaults that those imply.
     pub(crate) fn builder(&self, command: &str, registry: &Registry) -> Result<ScenarioBuilder, Error> {
         let mut protocols = self.protocol.clone();
-        protocols.extend(registry.libraries().map(str::to_owned));
+        protocols.extend(registry.names(SubjectKind::Library).map(str::to_owned));
         protocols.extend(self.recipes());
 
         let mut builder = self.options.builder(&protocols, self.backend(), registry)?;
@@ -62,7 +62,7 @@ impl CaseOptions {
                 .hint("remove `--on`; programs always run as real processes"));
         }
 
-        builder.set_defaults(&[&format!("name={command}")])?;
+        builder.default_to(key::NAME, command.to_owned())?;
         if self.options.backend.processes > Some(1) {
             require_real_time("`--processes`", &mut builder)?;
         }
@@ -70,9 +70,10 @@ impl CaseOptions {
         // Whatever is compared with a program runs under the same conditions.
         for recipe in self.recipes() {
             require_real_time("`--program`", &mut builder)?;
-            builder.set_defaults(&["cluster.boot=join", "cluster.seeds=1"])?;
+            builder.default_to(key::BOOT, Boot::Join)?;
+            builder.default_to(key::SEEDS, 1)?;
             if !programs::carries_json(&recipe)? {
-                builder.set_defaults(&["workload.values=random"])?;
+                builder.default_to(key::VALUES, Values::Random)?;
             }
         }
         Ok(builder)
@@ -107,11 +108,10 @@ impl CaseOptions {
     ) -> Result<Vec<Variant>, Error> {
         let mut variants = Vec::new();
         for (case, point) in matrix.cases.iter().zip(Point::all(matrix)) {
-            let variant = self.variant(&case.scenario, registry).map_err(|error| point.locate(error))?;
+            let variant = self.variant(case, registry).map_err(|error| point.locate(error))?;
             variants.push(Variant { point, ..variant });
         }
         name_external_code(&mut variants)?;
-        warm_up::apply(&mut variants);
 
         backends::reject_unused_options(&variants, &self.options.backend, &self.fleet)?;
         comparison::check(&variants)?;
@@ -130,48 +130,47 @@ impl CaseOptions {
         Ok(variants)
     }
 
-    fn variant(&self, scenario: &Scenario, registry: &Registry) -> Result<Variant, Error> {
-        // Scenarios may be untrusted, so only a recipe from the command line can run.
-        if self.recipes().any(|recipe| recipe == scenario.protocol) {
-            return programs::variant(scenario);
+    fn variant(&self, case: &Case, registry: &Registry) -> Result<Variant, Error> {
+        // Scenarios may be untrusted, so only a recipe from the command line is ever registered.
+        if case.subject().kind == SubjectKind::Program {
+            return programs::variant(case);
         }
-        let factory = registry.named(&scenario.protocol)?;
-        let backend = backends::create(scenario, &self.options.backend, &self.fleet)?;
-        Ok(Variant::new(scenario.clone(), factory, backend))
+        let factory = registry.named(&case.protocol)?;
+        let backend = backends::create(case, &self.options.backend, &self.fleet)?;
+        Ok(Variant::new(case.clone(), Some(factory), backend))
     }
 }
 
 /// Selects the wall clock for real nodes, because `cause` can't use the stepped one.
 pub(crate) fn require_real_time(cause: &str, builder: &mut ScenarioBuilder) -> Result<(), Error> {
-    if builder.values_of("on") != ["sim"] && builder.values_of("clock").contains(&Clock::Stepped.to_string())
-    {
+    if builder.values_of("on") != ["sim"] && builder.includes(key::CLOCK, Clock::Stepped) {
         return Err(
             Error::input(format!("{cause} doesn't support the stepped clock")).hint("use `--clock real`")
         );
     }
-    Ok(builder.set_defaults(&["clock=real"])?)
+    builder.default_to(key::CLOCK, Clock::Real)
 }
 
 /// Parses the scenario's thresholds, and checks that each one selects rows that can have its metric.
 pub(crate) fn thresholds(variants: &[Variant]) -> Result<Vec<Threshold>, Error> {
-    let thresholds = options::thresholds(&variants[0].scenario.thresholds, false)?;
+    let thresholds = options::thresholds(&variants[0].case.thresholds, false)?;
     for threshold in &thresholds {
-        let rows = variants.iter().map(|variant| (&variant.point, variant.name));
+        let rows = variants.iter().map(|variant| (&variant.point, variant.name.as_str()));
         check_selector(threshold, threshold.selector(), rows)?;
 
         let mut selected =
-            variants.iter().filter(|variant| variant.point.is_selected(variant.name, threshold.selector()));
+            variants.iter().filter(|variant| variant.point.is_selected(&variant.name, threshold.selector()));
         if let Some(variant) = selected.find(|variant| !can_measure(variant, threshold.metric())) {
-            return Err(unmeasured_cost(threshold, variant.name));
+            return Err(unmeasured_cost(threshold, &variant.name));
         }
     }
     Ok(thresholds)
 }
 
 fn can_measure(variant: &Variant, metric: Metric) -> bool {
-    let has_processes = cfg!(target_os = "linux") && (variant.has_programs() || variant.command().is_some());
+    let has_processes = cfg!(target_os = "linux") && variant.case.subject().is_external();
     if metric == metric::CPU_PER_NODE {
-        has_processes || !variant.backend.name().has_virtual_time()
+        has_processes || !variant.case.mode().is_simulated()
     } else {
         has_processes || metric != metric::MEMORY_PER_NODE
     }
@@ -188,19 +187,20 @@ pub(crate) fn unmeasured_cost(threshold: &Threshold, variant: &str) -> Error {
 
 /// Gives compared libraries and programs labels that tell them apart.
 fn name_external_code(variants: &mut [Variant]) -> Result<(), Error> {
-    let is_comparison = variants.iter().any(|variant| variant.protocol != variants[0].protocol);
+    let is_comparison =
+        variants.iter().any(|variant| variant.case.subject().name != variants[0].case.subject().name);
     let mut owners = BTreeMap::new();
     for variant in variants {
         if let Some(command) = variant.command().filter(|_| is_comparison) {
-            variant.name = library_name(command).leak();
+            variant.name = library_name(command);
         }
         // A model may have the same name as the program that it imitates, such as `cassandra`.
-        let protocol = &variant.scenario.protocol;
-        if variant.has_programs() && owners.get(variant.name).is_some_and(|owner| owner != protocol) {
-            variant.name = format!("{}-program", variant.name).leak();
+        let protocol = &variant.case.protocol;
+        if variant.has_programs() && owners.get(&variant.name).is_some_and(|owner| owner != protocol) {
+            variant.name = format!("{}-program", variant.name);
         }
 
-        if owners.insert(variant.name, protocol.clone()).is_some_and(|owner| owner != *protocol) {
+        if owners.insert(variant.name.clone(), protocol.clone()).is_some_and(|owner| owner != *protocol) {
             return Err(Error::input(format!("two variants are named `{}`", variant.name))
                 .hint("give each library and recipe its own file name"));
         }
@@ -217,6 +217,6 @@ fn library_name(command: &str) -> String {
         let is_value = index > 0 && words[index - 1].starts_with('-') && !Path::new(words[index]).is_file();
         !words[index].starts_with('-') && !is_value
     };
-    let file = (0..words.len()).rfind(is_operand).map_or(rumormill_protocol::LIBRARY, |index| words[index]);
+    let file = (0..words.len()).rfind(is_operand).map_or(LIBRARY, |index| words[index]);
     Path::new(file).file_stem().map_or_else(|| file.to_owned(), |stem| stem.to_string_lossy().into_owned())
 }

@@ -193,8 +193,7 @@ impl CliCommand {
         };
 
         for recipe in cases.recipes() {
-            let declaration = programs::declaration(&recipe)?;
-            registry.add_program(recipe.leak(), declaration);
+            registry.declare(programs::declaration(&recipe)?);
         }
 
         let is_preview = cases.options.dry_run || cases.options.preview.print;

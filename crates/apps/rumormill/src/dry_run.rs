@@ -8,7 +8,7 @@ use rumormill_report::{
     terminal,
 };
 use rumormill_results::Conditions;
-use rumormill_scenario::{Clock, changed_settings};
+use rumormill_scenario::{Clock, Mode, changed_settings};
 
 use crate::{
     backends::fleet::FleetOptions,
@@ -31,8 +31,8 @@ impl DryRun<'_> {
     pub(crate) fn print(&self, fleet: &FleetOptions, registry: &Registry) -> Result<u8, Error> {
         let parts = [self.conditions(registry), self.resources()];
         let mut parts = Vec::from(parts.map(|facts| terminal::facts(output::line_width(), &facts)));
-        if let Some(variant) = self.variants.iter().find(|variant| variant.scenario.run.on.has_hosts()) {
-            let commands = fleet.fleet(&variant.scenario.name, false)?.dry_run()?;
+        if let Some(variant) = self.variants.iter().find(|variant| variant.case.mode() == Mode::Hosts) {
+            let commands = fleet.fleet(&variant.case.name, false)?.dry_run()?;
             let note = "Add -v to see the commands that launch the agents.\n";
             parts.push(if log::active_filter().is_some() { commands } else { note.to_owned() });
         }
@@ -51,15 +51,13 @@ impl DryRun<'_> {
         let mut clusters = Vec::new();
         let mut names = Vec::new();
         for variant in self.variants {
-            let changed = changed_settings(&variant.scenario, registry.protocols());
-            let mut cluster = Conditions {
-                agents: variant.needs().agents as u64,
-                ..Conditions::planned(&variant.scenario)
-            };
+            let changed = changed_settings(&variant.case, registry.protocols());
+            let mut cluster =
+                Conditions { agents: variant.needs().agents as u64, ..Conditions::planned(&variant.case) };
             cluster.list_settings(&changed);
             clusters.push(cluster);
-            if !names.contains(&variant.name) {
-                names.push(variant.name);
+            if !names.contains(&variant.name.as_str()) {
+                names.push(variant.name.as_str());
             }
         }
 
@@ -72,7 +70,7 @@ impl DryRun<'_> {
     /// The most that any run needs of each resource. Runs only share the machine if there is room.
     fn resources(&self) -> Vec<Fact> {
         let needs: Vec<_> = self.variants.iter().map(Variant::needs).collect();
-        let has_hosts = self.variants.iter().any(|variant| variant.scenario.run.on.has_hosts());
+        let has_hosts = self.variants.iter().any(|variant| variant.case.mode() == Mode::Hosts);
         let scope = if has_hosts { "per host" } else { "per run" };
 
         let has_library = self.variants.iter().any(|variant| variant.command().is_some());
@@ -82,7 +80,7 @@ impl DryRun<'_> {
             None => UNKNOWN.to_owned(),
         };
 
-        let is_real_time = self.variants.iter().any(|variant| variant.scenario.clock() == Some(Clock::Real));
+        let is_real_time = self.variants.iter().any(|variant| variant.case.mode().is_real_time());
         let cores = match largest(&needs, |run| run.cores).map(cores_with_headroom).map(units::count) {
             Some(cores) if is_real_time => format!("about {cores} {scope}, including headroom"),
             Some(cores) => {

@@ -28,13 +28,13 @@ mod sweep;
 mod terminal;
 mod watch;
 
-use rumormill_protocol::LIBRARY;
+use rumormill_external::LIBRARY;
 use terminal::output;
 
 pub use rumormill_harness::Registry;
 pub use rumormill_protocol::{self as protocol, Error};
 pub use rumormill_results::{Run, Statistic, metric};
-pub use rumormill_scenario::{RUMORMILL, Scenario};
+pub use rumormill_scenario::{Case, RUMORMILL};
 pub use rumormill_sim::simulate;
 
 /// Returns a registry of the built-in protocols, with hints for names that are often mistaken for one.

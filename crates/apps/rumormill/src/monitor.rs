@@ -9,7 +9,7 @@ use std::{
 use rumormill_harness::{Interrupted, LiveRun, LiveStatus, Phase, Progress, Variant};
 use rumormill_protocol::Error;
 use rumormill_results::Summary;
-use rumormill_scenario::Scenario;
+use rumormill_scenario::Case;
 use rumormill_sweep::SweepProgress;
 
 use crate::{
@@ -50,13 +50,8 @@ impl Monitor {
     }
 
     /// Starts the `--watch` server for the `variants` of all sweep points.
-    pub(crate) fn watch(
-        &mut self,
-        port: u16,
-        scenario: &Scenario,
-        variants: &[&Variant],
-    ) -> Result<(), Error> {
-        let dashboard = Dashboard::new(scenario, variants, self.display.bar());
+    pub(crate) fn watch(&mut self, port: u16, case: &Case, variants: &[&Variant]) -> Result<(), Error> {
+        let dashboard = Dashboard::new(case, variants, self.display.bar());
         self.live = Some(WatchServer::open(port, dashboard, variants)?);
         Ok(())
     }

@@ -6,7 +6,7 @@ use rumormill_harness::{Progress, Registry, Variant, comparison};
 use rumormill_protocol::Error;
 use rumormill_report::{Detail, HTML, Layout, export, html};
 use rumormill_results::{MetricGroup, Problem, RatioVariants, Summary, SummaryKind, Threshold};
-use rumormill_scenario::{Clock, Scenario, ScenarioBuilder};
+use rumormill_scenario::{Case, Clock, Phases, ScenarioBuilder};
 use rumormill_sweep::{Destination, Outcome, Plan, counted};
 
 use crate::{
@@ -23,17 +23,24 @@ use crate::{
 const REFERENCE: RatioVariants = RatioVariants { baseline: "delta", headline: ["full", "delta"] };
 
 /// Runs all cases of a scenario, and returns the exit code. All input is validated before any side effects.
-pub(crate) fn run(builder: ScenarioBuilder, mut args: CaseOptions, registry: &Registry) -> Result<u8, Error> {
+pub(crate) fn run(
+    mut builder: ScenarioBuilder,
+    mut args: CaseOptions,
+    registry: &Registry,
+) -> Result<u8, Error> {
     let options = &mut args.options;
     let is_backend_open = options.backend.processes.is_none()
         && ["on", "clock"].iter().all(|key| builder.values_of(key).is_empty());
-    let mut matrix = builder.into_matrix(ScenarioBuilder::finish)?;
-    let is_simulated_by_default = is_backend_open && backends::simulate_large_clusters(&mut matrix);
+    builder.adapt_warm_up(Phases::default().warm_up);
+    let matrix = builder
+        .into_matrix(|case| if is_backend_open { backends::simulate_if_large(case) } else { Ok(()) })?;
+    let is_simulated_by_default =
+        is_backend_open && matrix.cases.iter().any(|case| case.mode().is_simulated());
     if options.preview.print {
         return output::print(&matrix.to_toml()).map(|()| exit_code::SUCCESS);
     }
 
-    options.backend.force |= matrix.cases.iter().all(|case| was_sustained(options, &case.scenario));
+    options.backend.force |= matrix.cases.iter().all(|case| was_sustained(options, case));
     let variants = args.variants(&matrix, &[], registry)?;
     let mut plan = Plan::new(&variants, comparison::header(&variants) + &matrix.to_toml(), registry);
     plan.is_simulated_by_default = is_simulated_by_default;
@@ -84,7 +91,7 @@ fn measure_and_print(
     monitor.estimate_time_left();
     let destination = plan.claim(options.output.out.as_deref(), options.existing_policy())?;
     if let Some(port) = options.watch.watch {
-        monitor.watch(port, plan.scenario(), &Vec::from_iter(variants))?;
+        monitor.watch(port, plan.case(), &Vec::from_iter(variants))?;
     }
     let outcome = rumormill_sweep::measure_and_save(&plan, &destination, &mut monitor)?;
     print(outcome, &destination, options, monitor)
@@ -148,13 +155,13 @@ fn resume_hint(summary: &Summary, directory: &Path) -> Option<String> {
 
 /// Whether the scenario was saved by a real-time load test that sustained its write rate. If so, that
 /// measurement overrides the CPU estimate.
-fn was_sustained(options: &RunOptions, scenario: &Scenario) -> bool {
+fn was_sustained(options: &RunOptions, case: &Case) -> bool {
     let directory = options.source.file.as_deref().and_then(|file| file.parent());
     let Some(Ok(Some(summary))) = directory.map(crate::results::read_summary) else { return false };
 
-    let rate = scenario.peak_writes_per_second();
-    scenario.clock() == Some(Clock::Real)
+    let rate = case.peak_writes_per_second();
+    case.mode().is_real_time()
         && options.scenario.nodes.is_none()
-        && summary.conditions().iter().all(|cluster| cluster.backend == scenario.run.on)
+        && summary.conditions().iter().all(|cluster| cluster.backend == case.mode().backend())
         && summary.load_tests().iter().any(|test| rate <= test.sustained)
 }

@@ -84,7 +84,7 @@ impl WatchServer {
         // A browser launched inside the program sandbox would be killed with it, and a simulation may finish
         // before a browser starts.
         if variants.iter().all(|variant| !variant.has_programs())
-            && variants.iter().any(|variant| !variant.backend.name().has_virtual_time())
+            && variants.iter().any(|variant| !variant.case.mode().is_simulated())
         {
             server.show();
         }

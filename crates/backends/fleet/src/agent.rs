@@ -10,7 +10,7 @@ use std::{
 use rumormill_harness::Cluster;
 use rumormill_local::BoundSockets;
 use rumormill_protocol::{Error, NodeId};
-use rumormill_scenario::{Protocols, Scenario};
+use rumormill_scenario::{Case, Protocols};
 use tracing::{debug, info};
 
 use crate::{
@@ -59,7 +59,7 @@ pub trait NodeHost {
     ///
     /// # Errors
     /// Fails if a resource is insufficient.
-    fn check(&self, setup: &AgentSetup, scenario: &Scenario) -> Result<(), Error>;
+    fn check(&self, setup: &AgentSetup, case: &Case) -> Result<(), Error>;
 
     /// Takes ownership of the nodes' sockets and returns their addresses.
     ///
@@ -68,7 +68,7 @@ pub trait NodeHost {
     fn prepare(
         &mut self,
         setup: &AgentSetup,
-        scenario: &Scenario,
+        case: &Case,
         sockets: BoundSockets,
     ) -> Result<Vec<SocketAddr>, Error>;
 

@@ -11,7 +11,7 @@ use rumormill_harness::{
 use rumormill_local::{Capacity, HostCapacityCheck, PortRange, SpareSockets, check_processes, threads};
 use rumormill_protocol::{Error, ErrorKind, units};
 use rumormill_results::Run;
-use rumormill_scenario::{BackendKind, Scenario};
+use rumormill_scenario::Case;
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -77,11 +77,11 @@ impl Fleet {
     }
 
     /// Checks that this process can record the deliveries of all hosts.
-    fn check_recording(&self, scenario: &Scenario) -> Result<(), Error> {
-        if self.host.force || scenario.peak_writes_per_second() <= recordable_writes_per_second(scenario) {
+    fn check_recording(&self, case: &Case) -> Result<(), Error> {
+        if self.host.force || case.peak_writes_per_second() <= recordable_writes_per_second(case) {
             return Ok(());
         }
-        Err(Error::input(recording_limit(scenario)).hint("lower `--rate`, or pass `--force` to run anyway"))
+        Err(Error::input(recording_limit(case)).hint("lower `--rate`, or pass `--force` to run anyway"))
     }
 
     /// Threads per agent, or 0 to let each agent decide. Local agents split the threads that a single process
@@ -149,12 +149,12 @@ impl Fleet {
         pods: Option<Rc<PodGuard>>,
         progress: &mut dyn Progress,
     ) -> Result<Run, Error> {
-        let nodes = variant.scenario.total_nodes();
+        let nodes = variant.case.total_nodes();
         let spec = FleetSpec {
             version: self.version.to_owned(),
-            protocol: variant.protocol.to_owned(),
-            scenario: variant.scenario.to_toml(),
-            inputs: inputs::encode(&variant.scenario),
+            protocol: variant.case.subject().name.clone(),
+            scenario: variant.case.to_toml(),
+            inputs: inputs::encode(&variant.case),
             shards: self.shards(nodes, cores()),
             nodes,
             host: (!self.is_local()).then(|| self.host.clone()),
@@ -183,17 +183,17 @@ impl Fleet {
     }
 }
 
-fn recordable_writes_per_second(scenario: &Scenario) -> f64 {
+fn recordable_writes_per_second(case: &Case) -> f64 {
     let delivery_seconds =
-        if DeliveryBatch::is_allowed(scenario) { SECONDS_PER_BATCHED_DELIVERY } else { SECONDS_PER_DELIVERY };
-    usable_cores().min(1.0) / (SECONDS_PER_WRITE + delivery_seconds * scenario.cluster.nodes as f64)
+        if DeliveryBatch::is_allowed(case) { SECONDS_PER_BATCHED_DELIVERY } else { SECONDS_PER_DELIVERY };
+    usable_cores().min(1.0) / (SECONDS_PER_WRITE + delivery_seconds * case.cluster.nodes as f64)
 }
 
-fn recording_limit(scenario: &Scenario) -> String {
-    let writes = units::significant(recordable_writes_per_second(scenario));
+fn recording_limit(case: &Case) -> String {
+    let writes = units::significant(recordable_writes_per_second(case));
     format!(
         "the coordinator can record at most about {writes} writes/s with {} nodes",
-        units::count(scenario.cluster.nodes as u64)
+        units::count(case.cluster.nodes as u64)
     )
 }
 
@@ -205,21 +205,17 @@ impl fmt::Display for Fleet {
             Launcher::Slurm { .. } => "slurm",
             Launcher::Kubernetes(_) => "kubernetes",
         };
-        write!(out, "--on {} --engine {engine} --agents {}", self.name(), self.launcher.agents())
+        write!(out, "--on fleet --engine {engine} --agents {}", self.launcher.agents())
     }
 }
 
 impl Backend for Fleet {
-    fn name(&self) -> BackendKind {
-        BackendKind::Fleet
-    }
-
     fn needs_cli_options(&self) -> bool {
         true
     }
 
-    fn recordable_writes_per_second(&self, scenario: &Scenario) -> Option<f64> {
-        (!self.is_local()).then(|| recordable_writes_per_second(scenario))
+    fn recordable_writes_per_second(&self, case: &Case) -> Option<f64> {
+        (!self.is_local()).then(|| recordable_writes_per_second(case))
     }
 
     fn needs(&self, variant: &Variant) -> Result<ResourceNeeds, Error> {
@@ -229,11 +225,11 @@ impl Backend for Fleet {
     /// Checks only the coordinator's side. Each agent checks its own host at startup.
     fn check_capacity(&self, variant: &Variant) -> Result<(), Error> {
         let agents = self.launcher.agents();
-        check_processes(agents, variant.scenario.cluster.nodes)?;
+        check_processes(agents, variant.case.cluster.nodes)?;
         self.check_descriptors()?;
-        self.check_recording(&variant.scenario)?;
+        self.check_recording(&variant.case)?;
 
-        let needed = variant.scenario.total_nodes().div_ceil(agents.max(1)) + SpareSockets::COUNT;
+        let needed = variant.case.total_nodes().div_ceil(agents.max(1)) + SpareSockets::COUNT;
         match self.host.ports.filter(|ports| ports.count() < needed) {
             Some(ports) => Err(Error::input(format!(
                 "`--ports {ports}` has {} ports, but each agent needs {needed} (one per node plus {})",
@@ -298,15 +294,11 @@ impl Processes {
 
 impl fmt::Display for Processes {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(out, "--on {} --processes {}", self.name(), self.capacity.processes)
+        write!(out, "--on local --processes {}", self.capacity.processes)
     }
 }
 
 impl Backend for Processes {
-    fn name(&self) -> BackendKind {
-        BackendKind::Local
-    }
-
     fn needs_cli_options(&self) -> bool {
         true
     }

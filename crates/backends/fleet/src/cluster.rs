@@ -21,8 +21,8 @@ use std::{
 use link::AgentHandle;
 use queries::{QueryPurpose, SampleTimes};
 use rumormill_harness::{
-    Action, Capabilities, Cluster, CounterSnapshot, Inspection, Interrupted, OUTAGE_MAX, ProgressSample,
-    RemoteCluster, StateQuery, StateReport, TimedEvent,
+    Action, Cluster, CounterSnapshot, Inspection, Interrupted, OUTAGE_MAX, ProgressSample, RemoteCluster,
+    StateQuery, StateReport, TimedEvent, TransportSetup,
 };
 use rumormill_protocol::{Error, IpVersion, NodeId, Time};
 use rumormill_results::{ClockOffset, FleetResult, MachineUsage};
@@ -105,7 +105,7 @@ pub struct FleetCluster {
     reference_offset_ns: Option<i64>,
     addresses: Vec<SocketAddr>,
     agents: Vec<AgentHandle>,
-    capabilities: Capabilities,
+    transport_setup: TransportSetup,
     /// Time for a message to reach any agent, including a safety margin.
     latency: Duration,
     /// The time to which the cluster has advanced. All reports until then have arrived.
@@ -178,8 +178,8 @@ impl Cluster for FleetCluster {
         self.addresses.clone()
     }
 
-    fn capabilities(&self) -> Capabilities {
-        self.capabilities.clone()
+    fn transport_setup(&self) -> TransportSetup {
+        self.transport_setup.clone()
     }
 
     fn now(&self) -> Time {

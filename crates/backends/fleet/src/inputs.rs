@@ -1,14 +1,14 @@
 //! Carries the content of `--values` and `--trace` to the agents, which need it to build the initial state.
 
 use rumormill_protocol::{Error, Value};
-use rumormill_scenario::{Scenario, ScenarioBuilder, Trace, ValueFile};
+use rumormill_scenario::{Case, ScenarioBuilder, Trace, ValueFile};
 
 /// The most that valid files can amount to, including the encoding's overhead.
 pub(crate) const BYTES_MAX: usize = 2 * ValueFile::BYTES_MAX;
 
 /// Returns nothing if the scenario uses no file.
-pub(crate) fn encode(scenario: &Scenario) -> Vec<u8> {
-    match (scenario.workload.values.file().and_then(ValueFile::content), &scenario.workload.trace) {
+pub(crate) fn encode(case: &Case) -> Vec<u8> {
+    match (case.workload.values.file().and_then(ValueFile::content), &case.workload.trace) {
         (None, None) => Vec::new(),
         inputs => postcard::to_stdvec(&inputs).expect("all lengths are known"),
     }

@@ -4,7 +4,7 @@
 
 use std::net::SocketAddr;
 
-use rumormill_harness::{Capabilities, StateQuery, StateReport};
+use rumormill_harness::{StateQuery, StateReport, TransportSetup};
 use rumormill_net::tls::real::ClusterKey;
 use rumormill_protocol::{Error, IpVersion, NodeId, Time};
 use rumormill_results::{HostEnvironment, MachineUsage};
@@ -180,7 +180,7 @@ pub(crate) enum Reply {
         unreachable_agents: Vec<(usize, PathError)>,
         reference: Option<OffsetEstimate>,
     },
-    Launched(Capabilities),
+    Launched(TransportSetup),
     Report {
         /// A part from [`encode_report`](crate::encode_report), decoded lazily to save memory.
         events: Vec<u8>,

@@ -5,7 +5,7 @@ use std::{fmt, sync::Arc};
 use rumormill_harness::{Backend, Progress, ResourceNeeds, Variant, cores};
 use rumormill_protocol::Error;
 use rumormill_results::Run;
-use rumormill_scenario::{BackendKind, Clock};
+use rumormill_scenario::{Clock, Mode};
 
 use crate::{Capacity, LocalCluster, LocalSpec, spec::stepped_threads};
 
@@ -26,25 +26,19 @@ impl Local {
 
 impl fmt::Display for Local {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(out, "--on {}", self.name())
+        out.write_str("--on local")
     }
 }
 
 impl Backend for Local {
-    fn name(&self) -> BackendKind {
-        BackendKind::Local
-    }
-
     fn check_capacity(&self, variant: &Variant) -> Result<(), Error> {
         self.capacity().check(variant)
     }
 
     fn needs(&self, variant: &Variant) -> Result<ResourceNeeds, Error> {
-        let scenario = &variant.scenario;
-        let parallel_threads = match scenario.run.clock {
-            Clock::Real => None,
-            Clock::Stepped => Some(stepped_threads(scenario.total_nodes(), cores())),
-        };
+        let case = &variant.case;
+        let parallel_threads =
+            (case.mode() == Mode::Stepped).then(|| stepped_threads(case.total_nodes(), cores()));
         Ok(ResourceNeeds { parallel_threads, ..self.capacity().needs(variant)? })
     }
 
@@ -53,9 +47,8 @@ impl Backend for Local {
     }
 
     fn run(&self, variant: &Variant, progress: &mut dyn Progress) -> Result<Run, Error> {
-        let scenario = &variant.scenario;
-        let mut spec =
-            LocalSpec::from_scenario(scenario, variant.require_factory()?, scenario.total_nodes())?;
+        let case = &variant.case;
+        let mut spec = LocalSpec::from_case(case, variant.require_factory()?, case.total_nodes())?;
         if let Some(threads) = self.threads
             && spec.clock == Clock::Stepped
         {

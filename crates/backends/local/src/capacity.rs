@@ -5,7 +5,7 @@
 use rumormill_harness::{ResourceNeeds, Resources, Variant, describe_size, usable_cores};
 use rumormill_protocol::{Error, Footprint, IpVersion, units};
 use rumormill_recorder::{BUSY_SATURATED_FRACTION, BUSY_WARNING_FRACTION};
-use rumormill_scenario::{Clock, Scenario};
+use rumormill_scenario::Case;
 
 use crate::{estimate, packet_cost::PacketCost, socket::addresses};
 
@@ -24,10 +24,10 @@ impl Capacity {
     /// # Errors
     /// Fails if a resource is insufficient.
     pub fn check(&self, variant: &Variant) -> Result<(), Error> {
-        let scenario = &variant.scenario;
-        check_processes(self.processes, scenario.cluster.nodes)?;
-        let footprint = variant.require_factory()?.footprint(scenario);
-        self.examine(scenario, &footprint, &Resources::current(), self.packet_cost())
+        let case = &variant.case;
+        check_processes(self.processes, case.cluster.nodes)?;
+        let footprint = variant.require_factory()?.footprint(case);
+        self.examine(case, &footprint, &Resources::current(), self.packet_cost())
     }
 
     /// Estimates what all processes together need at the variant's highest write rate.
@@ -35,18 +35,14 @@ impl Capacity {
     /// # Errors
     /// If the nodes are external programs.
     pub fn needs(&self, variant: &Variant) -> Result<ResourceNeeds, Error> {
-        let scenario = &variant.scenario;
-        let footprint = variant.require_factory()?.footprint(scenario);
-        let rate = scenario.peak_writes_per_second();
+        let case = &variant.case;
+        let footprint = variant.require_factory()?.footprint(case);
+        let rate = case.peak_writes_per_second();
         Ok(ResourceNeeds {
-            memory_bytes: Some(estimate::memory_bytes(scenario, &footprint, self.processes)),
-            descriptors: estimate::descriptors(
-                scenario,
-                self.processes,
-                usable_cores() / self.processes as f64,
-            ),
-            ports: scenario.total_nodes() as u64,
-            cores: Some(estimate::cores(scenario, &footprint, rate, self.packet_cost())),
+            memory_bytes: Some(estimate::memory_bytes(case, &footprint, self.processes)),
+            descriptors: estimate::descriptors(case, self.processes, usable_cores() / self.processes as f64),
+            ports: case.total_nodes() as u64,
+            cores: Some(estimate::cores(case, &footprint, rate, self.packet_cost())),
             ..ResourceNeeds::default()
         })
     }
@@ -59,18 +55,18 @@ impl Capacity {
     /// Checks the definite limits before the estimates.
     fn examine(
         &self,
-        scenario: &Scenario,
+        case: &Case,
         footprint: &Footprint,
         machine: &Resources,
         cost: PacketCost,
     ) -> Result<(), Error> {
-        check_descriptors(scenario, self.processes, machine)?;
-        check_addresses(scenario, machine)?;
+        check_descriptors(case, self.processes, machine)?;
+        check_addresses(case, machine)?;
         if !self.force || machine.memory_available_bytes.is_some() {
-            check_memory(scenario, estimate::memory_bytes(scenario, footprint, self.processes), machine)?;
+            check_memory(case, estimate::memory_bytes(case, footprint, self.processes), machine)?;
         }
-        match estimate::required_cores(scenario, footprint, cost) {
-            Some(needed) if !self.force => check_cores(scenario, needed, machine),
+        match estimate::required_cores(case, footprint, cost) {
+            Some(needed) if !self.force => check_cores(case, needed, machine),
             _ => Ok(()),
         }
     }
@@ -90,17 +86,17 @@ pub fn check_processes(processes: usize, nodes: usize) -> Result<(), Error> {
     .hint("use more nodes or fewer processes"))
 }
 
-fn check_descriptors(scenario: &Scenario, processes: usize, machine: &Resources) -> Result<(), Error> {
-    let needed = estimate::descriptors(scenario, processes, machine.cores / processes as f64);
+fn check_descriptors(case: &Case, processes: usize, machine: &Resources) -> Result<(), Error> {
+    let needed = estimate::descriptors(case, processes, machine.cores / processes as f64);
     let Some(limit) = machine.descriptors.filter(|&limit| limit < needed) else { return Ok(()) };
 
-    let nodes = scenario.total_nodes() as u64;
+    let nodes = case.total_nodes() as u64;
     let overhead = needed - nodes.div_ceil(processes as u64);
     let nodes_per_process = limit.saturating_sub(overhead);
     let fits = nodes_per_process.saturating_mul(processes as u64);
     let fix = format!("sudo prlimit --pid $$ --nofile={needed}:{needed}");
     // More processes don't help if the limit is too low even without nodes, and they need real time.
-    let spread = if nodes_per_process > 0 && scenario.clock() == Some(Clock::Real) {
+    let spread = if nodes_per_process > 0 && case.mode().is_real_time() {
         format!("spread the nodes with `--processes {}`, ", nodes.div_ceil(nodes_per_process))
     } else {
         String::new()
@@ -110,7 +106,7 @@ fn check_descriptors(scenario: &Scenario, processes: usize, machine: &Resources)
     let problem = format!(
         "{}, which needs {} file descriptors {per_process}(one per node plus {overhead}), but the limit is {}, \
          so at most {} nodes fit",
-        describe_size(scenario),
+        describe_size(case),
         units::count(needed),
         units::count(limit),
         units::count(fits)
@@ -120,20 +116,20 @@ fn check_descriptors(scenario: &Scenario, processes: usize, machine: &Resources)
 }
 
 /// Checks that every node can get a port of the configured IP version. IPv4 is always available.
-fn check_addresses(scenario: &Scenario, machine: &Resources) -> Result<(), Error> {
-    if scenario.network.ip == IpVersion::V6 && machine.ipv6 == Some(false) {
+fn check_addresses(case: &Case, machine: &Resources) -> Result<(), Error> {
+    if case.network.ip == IpVersion::V6 && machine.ipv6 == Some(false) {
         return Err(Error::input("`network.ip` is 6, but IPv6 is disabled on the loopback interface").hint(
             "enable it with `sudo sysctl -w net.ipv6.conf.lo.disable_ipv6=0`, \
             or use `--set network.ip=4` or `--on sim`",
         ));
     }
 
-    let addresses = addresses(scenario.network.ip);
+    let addresses = addresses(case.network.ip);
     let ports = machine.ports.map(|ports| ports * u64::from(addresses));
-    let Some(ports) = ports.filter(|&ports| ports < scenario.total_nodes() as u64) else { return Ok(()) };
+    let Some(ports) = ports.filter(|&ports| ports < case.total_nodes() as u64) else { return Ok(()) };
     Err(Error::input(format!(
         "{}, which needs one UDP port per node, but there are only {} on {addresses} address{}",
-        describe_size(scenario),
+        describe_size(case),
         units::count(ports),
         if addresses == 1 { "" } else { "es" }
     ))
@@ -143,34 +139,34 @@ fn check_addresses(scenario: &Scenario, machine: &Resources) -> Result<(), Error
     ))
 }
 
-fn check_memory(scenario: &Scenario, needed_bytes: f64, machine: &Resources) -> Result<(), Error> {
+fn check_memory(case: &Case, needed_bytes: f64, machine: &Resources) -> Result<(), Error> {
     let usable_bytes = machine.usable_memory_bytes();
     if needed_bytes <= usable_bytes {
         return Ok(());
     }
 
     // Assume that memory is linear in the cluster size. If it grows faster, the suggestion is conservative.
-    let fits = scale_down(scenario.total_nodes(), usable_bytes / needed_bytes);
+    let fits = scale_down(case.total_nodes(), usable_bytes / needed_bytes);
     let remedy = match machine.memory_available_bytes {
         Some(_) => "free some memory",
         None => "that figure is assumed, so pass `--force` if there is more",
     };
     Err(Error::input(format!(
         "{}, which needs about {} of memory, but only {} is usable",
-        describe_size(scenario),
+        describe_size(case),
         units::bytes(needed_bytes),
         units::bytes(usable_bytes)
     ))
     .hint(format!("{remedy}, or use `--nodes {fits}` or `--on sim`")))
 }
 
-fn check_cores(scenario: &Scenario, needed: f64, machine: &Resources) -> Result<(), Error> {
+fn check_cores(case: &Case, needed: f64, machine: &Resources) -> Result<(), Error> {
     if needed <= machine.cores * BUSY_SATURATED_FRACTION {
         return Ok(());
     }
     Err(Error::input(format!(
         "{}, which needs about {} cores in real time, but this machine has {}",
-        describe_size(scenario),
+        describe_size(case),
         units::count(cores_with_headroom(needed)),
         machine.cores,
     ))

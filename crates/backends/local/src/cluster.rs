@@ -12,8 +12,8 @@ use std::{
 
 use quinn_proto::EndpointConfig;
 use rumormill_harness::{
-    Action, Capabilities, Cluster, CounterSnapshot, Inspection, InterfaceCounter, NodeProgress, PacketCounts,
-    ProgressSample, TimedEvent,
+    Action, Cluster, CounterSnapshot, Inspection, InterfaceCounter, NodeProgress, PacketCounts,
+    ProgressSample, TimedEvent, TransportSetup,
 };
 use rumormill_net::{
     Credentials, PacketLog, QuicTemplate, StateQuery, StateReport, TrafficCounters,
@@ -46,7 +46,6 @@ use crate::{
 /// in flight are delivered even if their sender pauses or crashes, and network conditions persist across
 /// restarts.
 pub struct LocalCluster {
-    clock: Clock,
     context: Arc<ClusterContext>,
     addresses: Vec<SocketAddr>,
     authority: Authority,
@@ -106,7 +105,8 @@ impl LocalCluster {
         let host = addresses.first().map_or(spec.network.ip.loopback(), SocketAddr::ip);
         let watch = KernelCounterReader::begin(host, address_book.iter().copied().collect());
 
-        let shares_state_memory = spec.boot_goal.is_some_and(|goal| goal.capabilities.shares_state_memory);
+        let shares_state_memory =
+            spec.boot_goal.as_ref().is_some_and(|goal| goal.subject.shares_state_memory);
         let mut optimizations = Vec::from_iter(shares_state_memory.then_some(Optimization::SharedStores));
         optimizations.push(Optimization::SharedCertificateChecks);
 
@@ -116,7 +116,7 @@ impl LocalCluster {
             shards,
             first,
             sockets: sockets.into_iter().map(Arc::new).collect(),
-            boot_goal: spec.boot_goal,
+            boot_goal: spec.boot_goal.clone(),
             network: Arc::new(spec.network),
             packet_log: Arc::new(PacketLog::new(address_book.len())),
             node_ids: Arc::new(address_book.iter().copied().zip((0..).map(NodeId)).collect()),
@@ -143,7 +143,6 @@ impl LocalCluster {
         tracing::debug!(nodes = spec.nodes, threads = context.shards, %clock, "started the nodes");
 
         Ok(Self {
-            clock,
             context,
             addresses,
             authority,
@@ -221,14 +220,12 @@ impl Cluster for LocalCluster {
         self.addresses.clone()
     }
 
-    fn capabilities(&self) -> Capabilities {
-        Capabilities {
-            clock: Some(self.clock),
+    fn transport_setup(&self) -> TransportSetup {
+        TransportSetup {
             socket_receive_buffer_bytes: Some(self.buffers.receive as u64),
             socket_send_buffer_bytes: Some(self.buffers.send as u64),
             crypto_provider: Some(CRYPTO_PROVIDER.into()),
             optimizations: self.optimizations.clone(),
-            ..Capabilities::default()
         }
     }
 

@@ -4,7 +4,7 @@
 
 use rumormill_harness::SPARE_DESCRIPTORS;
 use rumormill_protocol::{Footprint, PacketRates};
-use rumormill_scenario::{Boot, Clock, Scenario};
+use rumormill_scenario::{Boot, Case, Mode};
 
 use crate::packet_cost::{LARGE_PACKET_BYTES, PacketCost};
 
@@ -65,53 +65,49 @@ const TYPICAL_RATES: PacketRates = PacketRates {
 };
 
 /// The file descriptors of each process, if it has this many cores to itself.
-pub(crate) fn descriptors(scenario: &Scenario, processes: usize, cores: f64) -> u64 {
-    let nodes = scenario.total_nodes().div_ceil(processes) as u64;
-    let runtimes = match scenario.run.clock {
-        Clock::Real => nodes.min(2 * cores.ceil() as u64),
-        Clock::Stepped => 0,
-    };
+pub(crate) fn descriptors(case: &Case, processes: usize, cores: f64) -> u64 {
+    let nodes = case.total_nodes().div_ceil(processes) as u64;
+    let runtimes = if case.mode().is_real_time() { nodes.min(2 * cores.ceil() as u64) } else { 0 };
     nodes + SPARE_DESCRIPTORS + DESCRIPTORS_PER_THREAD * runtimes
 }
 
 /// The peak memory of all processes together.
-pub(crate) fn memory_bytes(scenario: &Scenario, footprint: &Footprint, processes: usize) -> f64 {
-    let nodes = scenario.total_nodes();
+pub(crate) fn memory_bytes(case: &Case, footprint: &Footprint, processes: usize) -> f64 {
+    let nodes = case.total_nodes();
     let connections = footprint.connections.min(nodes.saturating_sub(1)) as f64;
-    let joining = if scenario.cluster.boot == Boot::Join { nodes } else { nodes - scenario.cluster.nodes };
+    let joining = if case.cluster.boot == Boot::Join { nodes } else { nodes - case.cluster.nodes };
     let connection_sets = nodes as f64 + JOIN_CONNECTION_SETS * nodes.min(2 * joining) as f64;
 
     processes as f64 * PROCESS_BYTES
-        + nodes as f64 * (NODE_BYTES + scenario.changed_keys_per_node() * footprint.changed_key_bytes)
+        + nodes as f64 * (NODE_BYTES + case.changed_keys_per_node() * footprint.changed_key_bytes)
         + connection_sets * connections * Footprint::CONNECTION_BYTES
-        + state_bytes(scenario, processes)
-        + traffic_bytes(scenario)
+        + state_bytes(case, processes)
+        + traffic_bytes(case)
 }
 
 /// Memory for the writes in flight.
-fn traffic_bytes(scenario: &Scenario) -> f64 {
-    if !scenario.has_writes() {
+fn traffic_bytes(case: &Case) -> f64 {
+    if !case.has_writes() {
         return 0.0;
     }
-    let recent_writes =
-        scenario.random_write_count().min(scenario.peak_writes_per_second() * DELIVERY_KEPT_SECONDS);
-    BUSY_RUN_BYTES + scenario.total_nodes() as f64 * (BUSY_NODE_BYTES + recent_writes * DELIVERY_BYTES)
+    let recent_writes = case.random_write_count().min(case.peak_writes_per_second() * DELIVERY_KEPT_SECONDS);
+    BUSY_RUN_BYTES + case.total_nodes() as f64 * (BUSY_NODE_BYTES + recent_writes * DELIVERY_BYTES)
 }
 
 /// Memory for data and membership views of all nodes. Values and keys are stored once in the process.
-fn state_bytes(scenario: &Scenario, processes: usize) -> f64 {
-    let cluster = &scenario.cluster;
-    let workload = &scenario.workload;
-    let nodes = scenario.total_nodes() as f64;
-    let entries = scenario.stored_data().keys as f64;
+fn state_bytes(case: &Case, processes: usize) -> f64 {
+    let cluster = &case.cluster;
+    let workload = &case.workload;
+    let nodes = case.total_nodes() as f64;
+    let entries = case.stored_data().keys as f64;
 
-    let random = scenario.random_write_count();
-    let rumormill_scenario::WriteTotals { count: fixed, bytes: fixed_bytes } = scenario.fixed_writes();
+    let random = case.random_write_count();
+    let rumormill_scenario::WriteTotals { count: fixed, bytes: fixed_bytes } = case.fixed_writes();
     let writes = random + fixed as f64;
     let written_bytes = random * workload.write_bytes as f64 + fixed_bytes as f64;
-    let process_bytes = scenario.state_memory_bytes() + written_bytes + writes * ENTRY_BYTES;
+    let process_bytes = case.state_memory_bytes() + written_bytes + writes * ENTRY_BYTES;
 
-    let joins = cluster.boot == Boot::Join || scenario.total_nodes() > cluster.nodes;
+    let joins = cluster.boot == Boot::Join || case.total_nodes() > cluster.nodes;
     let writer_slots = if joins { nodes } else { (writes * SLOTS_PER_WRITER_MAX).min(nodes) };
     let applied = if joins { writes + entries } else { writes };
     let member_bytes = if joins { Footprint::DISCOVERED_MEMBER_BYTES } else { 0.0 };
@@ -122,42 +118,37 @@ fn state_bytes(scenario: &Scenario, processes: usize) -> f64 {
 }
 
 /// The cores that the cluster uses in real time at this write rate.
-pub(crate) fn cores(
-    scenario: &Scenario,
-    footprint: &Footprint,
-    writes_per_second: f64,
-    cost: PacketCost,
-) -> f64 {
+pub(crate) fn cores(case: &Case, footprint: &Footprint, writes_per_second: f64, cost: PacketCost) -> f64 {
     let rates = footprint.packet_rates.unwrap_or(TYPICAL_RATES);
-    let failures_per_second = failures(scenario) as f64 / scenario.phases.measure.as_secs_f64();
+    let failures_per_second = failures(case) as f64 / case.phases.measure.as_secs_f64();
     let for_members = HANDSHAKE_SECONDS * rates.handshakes_per_second + FAILURE_SECONDS * failures_per_second;
 
     let write_packets = (writes_per_second * rates.packets_per_write).min(rates.write_packets_per_second_max);
     let small_packets = rates.idle_packets_per_second * IDLE_PACKET_FACTOR
         + write_packets * WRITE_PACKET_FACTOR
         + writes_per_second * DELIVERY_FACTOR;
-    let value_bytes = writes_per_second * scenario.workload.write_bytes as f64;
+    let value_bytes = writes_per_second * case.workload.write_bytes as f64;
     let large_packets = value_bytes / LARGE_PACKET_BYTES as f64 * VALUE_FACTOR;
 
     let per_node = small_packets * cost.small_seconds
         + large_packets * cost.large_seconds
         + for_members * cost.slowdown();
     let for_state = footprint.state_bytes_per_second * STATE_BYTE_SECONDS * cost.slowdown();
-    scenario.cluster.nodes as f64 * per_node + for_state
+    case.cluster.nodes as f64 * per_node + for_state
 }
 
 /// The cores that a run must have, or `None` if the estimate is no reason to reject it. Stages don't count,
 /// because a spike may be meant to overload the cluster.
-pub(crate) fn required_cores(scenario: &Scenario, footprint: &Footprint, cost: PacketCost) -> Option<f64> {
-    if scenario.run.clock == Clock::Stepped || footprint.packet_rates.is_none() {
+pub(crate) fn required_cores(case: &Case, footprint: &Footprint, cost: PacketCost) -> Option<f64> {
+    if case.mode() == Mode::Stepped || footprint.packet_rates.is_none() {
         return None;
     }
-    Some(cores(scenario, footprint, scenario.workload.writes_per_second, cost))
+    Some(cores(case, footprint, case.workload.writes_per_second, cost))
 }
 
 /// Number of nodes stopped by faults.
-fn failures(scenario: &Scenario) -> usize {
-    let stops = scenario.plan.faults.iter().filter(|fault| fault.kind.stops_nodes());
+fn failures(case: &Case) -> usize {
+    let stops = case.plan().faults.iter().filter(|fault| fault.kind.stops_nodes());
     stops.map(|fault| fault.nodes.len()).sum()
 }
 

@@ -3,7 +3,7 @@
 use rumormill_harness::{ResourceNeeds, Resources, Variant, usable_cores};
 use rumormill_protocol::{Error, Footprint, units};
 use rumormill_recorder::BUSY_SATURATED_FRACTION;
-use rumormill_scenario::Scenario;
+use rumormill_scenario::Case;
 
 use crate::{Capacity, SpareSockets, cores_with_headroom, estimate, packet_cost::PacketCost};
 
@@ -21,8 +21,8 @@ impl HostCapacityCheck {
     ///
     /// # Errors
     /// Fails if a resource is insufficient. The message is meant to follow the agent's name.
-    pub fn check(self, scenario: &Scenario, footprint: &Footprint) -> Result<(), Error> {
-        self.rejection(scenario, footprint, &Resources::current(), PacketCost::current()).map_or(Ok(()), Err)
+    pub fn check(self, case: &Case, footprint: &Footprint) -> Result<(), Error> {
+        self.rejection(case, footprint, &Resources::current(), PacketCost::current()).map_or(Ok(()), Err)
     }
 
     /// Estimates what each host needs, assuming that it resembles this machine.
@@ -34,7 +34,7 @@ impl HostCapacityCheck {
         let total = Capacity { processes: agents, force }.needs(variant)?;
         Ok(ResourceNeeds {
             memory_bytes: total.memory_bytes.map(|bytes| bytes / agents as f64),
-            descriptors: estimate::descriptors(&variant.scenario, agents, usable_cores()),
+            descriptors: estimate::descriptors(&variant.case, agents, usable_cores()),
             ports: total.ports.div_ceil(agents as u64) + SpareSockets::COUNT as u64,
             cores: total.cores.map(|cores| cores / agents as f64),
             parallel_threads: None,
@@ -44,16 +44,16 @@ impl HostCapacityCheck {
 
     fn rejection(
         self,
-        scenario: &Scenario,
+        case: &Case,
         footprint: &Footprint,
         machine: &Resources,
         cost: PacketCost,
     ) -> Option<Error> {
         let agents = self.agents as f64;
-        let nodes = scenario.total_nodes().div_ceil(self.agents);
+        let nodes = case.total_nodes().div_ceil(self.agents);
         let subject = format!("its {} nodes need", units::count(nodes as u64));
 
-        let descriptors = estimate::descriptors(scenario, self.agents, machine.cores);
+        let descriptors = estimate::descriptors(case, self.agents, machine.cores);
         if let Some(limit) = machine.descriptors.filter(|&limit| limit < descriptors) {
             return Some(
                 Error::input(format!(
@@ -65,7 +65,7 @@ impl HostCapacityCheck {
             );
         }
 
-        let memory_bytes = estimate::memory_bytes(scenario, footprint, self.agents) / agents;
+        let memory_bytes = estimate::memory_bytes(case, footprint, self.agents) / agents;
         if memory_bytes > machine.usable_memory_bytes() {
             return Some(
                 Error::input(format!(
@@ -77,7 +77,7 @@ impl HostCapacityCheck {
             );
         }
 
-        let cores = estimate::required_cores(scenario, footprint, cost)? / agents;
+        let cores = estimate::required_cores(case, footprint, cost)? / agents;
         if self.force || cores <= machine.cores * BUSY_SATURATED_FRACTION {
             return None;
         }

@@ -198,7 +198,7 @@ impl LocalNode {
 
         if self.up_at.is_none()
             && let Some(goal) = &shard.boot_goal
-            && is_member(&goal.capabilities, current.view().alive(), goal.members)
+            && is_member(&goal.subject, current.view().alive(), goal.members)
         {
             self.up_at = Some(now);
         }

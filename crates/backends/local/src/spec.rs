@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use rumormill_harness::{NodeFactory, cores, network};
 use rumormill_net::NetworkConfig;
-use rumormill_protocol::{Error, MakeNode, PoolConfig, ProtocolCapabilities};
-use rumormill_scenario::{BackendKind, Clock, Scenario};
+use rumormill_protocol::{Error, MakeNode, PoolConfig, Subject};
+use rumormill_scenario::{Case, Clock};
 
 /// Up to this number of nodes per core, there are two threads per core.
 const FEW_NODES: usize = 500;
@@ -28,12 +28,12 @@ pub(crate) fn stepped_threads(nodes: usize, cores: usize) -> usize {
 }
 
 /// The membership that a node must know to count as booted.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub struct BootGoal {
     /// The initial cluster size.
     pub members: usize,
-    /// The protocol's traits, which determine how many members a node needs to know.
-    pub capabilities: ProtocolCapabilities,
+    /// Determines how many members a node needs to know.
+    pub subject: Subject,
 }
 
 /// Configuration for a [`LocalCluster`](crate::LocalCluster).
@@ -81,17 +81,16 @@ impl LocalSpec {
     ///
     /// # Errors
     /// Fails if the protocol rejects the scenario.
-    pub fn from_scenario(scenario: &Scenario, factory: &NodeFactory, nodes: usize) -> Result<Self, Error> {
-        let links = factory.limits(scenario, BackendKind::Local)?;
-        let defaults = Self::new(nodes, scenario.run.seed, factory.nodes(scenario, BackendKind::Local));
-        let boot_goal =
-            Some(BootGoal { members: scenario.cluster.nodes, capabilities: scenario.node.capabilities });
-        let clock = scenario.run.clock;
+    pub fn from_case(case: &Case, factory: &NodeFactory, nodes: usize) -> Result<Self, Error> {
+        let links = factory.limits(case)?;
+        let defaults = Self::new(nodes, case.run.seed, factory.nodes(case));
+        let boot_goal = Some(BootGoal { members: case.cluster.nodes, subject: case.subject().clone() });
+        let clock = case.mode().clock().unwrap_or(Clock::Stepped);
 
         Ok(Self {
             clock,
             shards: if clock == Clock::Stepped { stepped_threads(nodes, cores()) } else { defaults.shards },
-            network: network(scenario),
+            network: network(case),
             idle_timeout: links.quic_idle_timeout(),
             links,
             boot_goal,

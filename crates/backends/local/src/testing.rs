@@ -2,7 +2,7 @@
 
 use rumormill_harness::Registry;
 use rumormill_protocol::Footprint;
-use rumormill_scenario::{Scenario, ScenarioBuilder};
+use rumormill_scenario::{Case, ScenarioBuilder};
 
 use crate::{estimate::IDLE_PACKET_FACTOR, packet_cost::PacketCost};
 
@@ -18,13 +18,13 @@ pub(crate) fn builder(preset: &str) -> ScenarioBuilder {
     builder
 }
 
-pub(crate) fn footprint(scenario: &Scenario) -> Footprint {
+pub(crate) fn footprint(case: &Case) -> Footprint {
     let registry = Registry::new([rumormill_node::all()]);
-    registry.named(&scenario.protocol).expect("built-in protocol should exist").footprint(scenario)
+    registry.named(&case.protocol).expect("built-in protocol should exist").footprint(case)
 }
 
 /// An idle cluster with these settings.
-pub(crate) fn scenario(settings: &[&str]) -> Scenario {
+pub(crate) fn scenario(settings: &[&str]) -> Case {
     let mut builder = builder("idle");
     settings.iter().for_each(|setting| builder.set(setting).expect("a valid setting"));
     builder.finish().expect("a valid scenario")

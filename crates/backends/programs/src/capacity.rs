@@ -4,12 +4,12 @@
 
 use rumormill_harness::{Resources, SPARE_DESCRIPTORS, describe_size};
 use rumormill_protocol::{Error, units};
-use rumormill_scenario::Scenario;
+use rumormill_scenario::Case;
 
 use crate::DESCRIPTORS_PER_NODE;
 
-pub(crate) const fn descriptors(scenario: &Scenario) -> u64 {
-    scenario.total_nodes() as u64 * DESCRIPTORS_PER_NODE + SPARE_DESCRIPTORS
+pub(crate) const fn descriptors(case: &Case) -> u64 {
+    case.total_nodes() as u64 * DESCRIPTORS_PER_NODE + SPARE_DESCRIPTORS
 }
 
 const fn nodes_by_descriptors(limit: u64) -> u64 {
@@ -17,17 +17,17 @@ const fn nodes_by_descriptors(limit: u64) -> u64 {
 }
 
 /// Rejects a run that would exceed the file descriptor limit.
-pub(crate) fn check(scenario: &Scenario, available: &Resources) -> Result<(), Error> {
-    let nodes = scenario.total_nodes() as u64;
+pub(crate) fn check(case: &Case, available: &Resources) -> Result<(), Error> {
+    let nodes = case.total_nodes() as u64;
     let Some(limit) = available.descriptors.filter(|&limit| nodes_by_descriptors(limit) < nodes) else {
         return Ok(());
     };
 
-    let needed = descriptors(scenario);
+    let needed = descriptors(case);
     Err(Error::input(format!(
         "{}, which needs {} file descriptors ({DESCRIPTORS_PER_NODE} per program plus \
          {SPARE_DESCRIPTORS}), but the limit is {}, so at most {} programs fit",
-        describe_size(scenario),
+        describe_size(case),
         units::count(needed),
         units::count(limit),
         units::count(nodes_by_descriptors(limit))

@@ -18,12 +18,11 @@ use std::{
 
 use nix::sys::signal::Signal;
 use rumormill_harness::{
-    Action, Capabilities, Cluster, CounterSnapshot, Inspection, InterfaceCounter, NodeSnapshot, ProcessMeter,
-    Stall, StallMonitor, TimedEvent, processes_in,
+    Action, Cluster, CounterSnapshot, Inspection, InterfaceCounter, NodeSnapshot, ProcessMeter, Stall,
+    StallMonitor, TimedEvent, processes_in,
 };
 use rumormill_protocol::{Command, Error, NodeId, Status, Time};
 use rumormill_results::{Histogram, MachineUsage, Problem};
-use rumormill_scenario::Clock;
 use tracing::{debug, info};
 
 use crate::{
@@ -398,14 +397,6 @@ impl ProgramCluster {
 impl Cluster for ProgramCluster {
     fn addresses(&self) -> Vec<SocketAddr> {
         self.context.hosts.iter().map(|host| SocketAddr::new(IpAddr::V4(host.address), 0)).collect()
-    }
-
-    fn capabilities(&self) -> Capabilities {
-        Capabilities {
-            clock: Some(Clock::Real),
-            measures_latency_from_issue: true,
-            ..Capabilities::default()
-        }
     }
 
     fn now(&self) -> Time {

@@ -9,8 +9,8 @@ use std::{
 
 use regex_lite::Regex;
 use rumormill_harness::stem;
-use rumormill_protocol::{Error, NodeKind, RECIPE_SUFFIX};
-use rumormill_scenario::Scenario;
+use rumormill_protocol::Error;
+use rumormill_scenario::Case;
 use serde::{Deserialize, Deserializer};
 use tracing::debug;
 
@@ -22,6 +22,9 @@ use crate::{
     steady_after::SteadyAfter,
     template::{Template, is_plain_word},
 };
+
+/// The file extension of a recipe.
+pub(crate) const RECIPE_SUFFIX: &str = ".toml";
 
 const FILE_BYTES_MAX: u64 = 1 << 20;
 
@@ -140,7 +143,7 @@ impl Recipe {
             }
         }
 
-        if NodeKind::from_name(given) != NodeKind::Program {
+        if !given.ends_with(RECIPE_SUFFIX) {
             let names: Vec<_> = Self::built_in().collect();
             return Err(Error::input(format!("unknown recipe `{}`", given.escape_debug()))
                 .hint(format!("expected a .toml file or one of {}", names.join(", "))));
@@ -177,10 +180,10 @@ impl Recipe {
     }
 
     /// Replaces the default settings with the scenario's.
-    pub(crate) fn configure(&mut self, scenario: &Scenario) -> Result<(), Error> {
+    pub(crate) fn configure(&mut self, case: &Case) -> Result<(), Error> {
         for (name, value) in &mut self.node {
-            let explicit = scenario.node.explicit_text(name);
-            if scenario.groups.iter().any(|group| group.node.explicit_text(name) != explicit) {
+            let explicit = case.node.explicit_text(name);
+            if case.groups.iter().any(|group| group.node.explicit_text(name) != explicit) {
                 return Err(Error::input(format!("`group.node.{name}` is not supported by programs"))
                     .hint(format!("set `node.{name}` instead")));
             }

@@ -4,7 +4,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use rumormill_protocol::parse_duration;
+use rumormill_protocol::{WarmUp, parse_duration};
 use serde::Deserialize;
 
 const TIME_MAX: Duration = Duration::from_secs(3_600);
@@ -56,9 +56,9 @@ impl TryFrom<RawSteadyAfter> for SteadyAfter {
     }
 }
 
-impl SteadyAfter {
-    /// Returns the duration for a cluster size. Sizes beyond the table use its last entry.
-    pub fn for_nodes(&self, nodes: usize) -> Duration {
+impl WarmUp for SteadyAfter {
+    /// Sizes beyond the table use its last entry.
+    fn warm_up(&self, nodes: usize, _writes_per_second: f64) -> Duration {
         let fitting = self.times.range(nodes..).next().or_else(|| self.times.last_key_value());
         fitting.map_or(Duration::ZERO, |(_, time)| *time)
     }
@@ -81,7 +81,7 @@ mod tests {
     fn memberlist_is_steady_after_the_first_full_exchange_of_each_node() {
         let seconds = |program: &str, nodes: usize| {
             let (_, recipe) = Recipe::load(program).expect("built in");
-            recipe.steady_after.expect("`steady_after` should be set").for_nodes(nodes).as_secs()
+            recipe.steady_after.expect("`steady_after` should be set").warm_up(nodes, 0.0).as_secs()
         };
         assert_eq!(
             [3, 32, 33, 64, 100, 1_000].map(|nodes| seconds("serf", nodes)),
@@ -94,7 +94,7 @@ mod tests {
 
     #[test]
     fn errors_name_the_invalid_value_and_keep_their_hint() {
-        assert_eq!(parse("'90s'").map(|steady| steady.for_nodes(500)), Ok(Duration::from_secs(90)));
+        assert_eq!(parse("'90s'").map(|steady| steady.warm_up(500, 0.0)), Ok(Duration::from_secs(90)));
         for (mistake, problem) in
             [("60", "`steady_after`"), ("'soon'", "`soon`"), ("'2h'", "`2h`"), ("{ few = '1m' }", "`few`")]
         {

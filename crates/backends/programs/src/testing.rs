@@ -4,7 +4,9 @@ use rumormill_harness::Registry;
 use rumormill_scenario::ScenarioBuilder;
 
 pub(crate) fn builder(preset: &str) -> ScenarioBuilder {
-    let mut builder = Registry::new([rumormill_node::all()]).builder();
+    let mut registry = Registry::new([rumormill_node::all()]);
+    registry.declare(crate::declaration("nomad.toml").expect("a built-in recipe"));
+    let mut builder = registry.builder();
     builder.apply_preset(preset).expect("a preset");
     builder.set("clock=real").expect("a clock");
     builder

@@ -13,7 +13,7 @@ use rumormill_harness::{
 use rumormill_net::{QuicTemplate, tls::null, transport};
 use rumormill_protocol::{Error, IpVersion, MakeNode, NodeId, PoolConfig, Transport};
 use rumormill_results::{Problem, Run};
-use rumormill_scenario::{BackendKind, Fidelity, RunSettings, Scenario};
+use rumormill_scenario::{Case, Mode};
 
 use crate::{Template, Threads, address, cluster, quic_cluster};
 
@@ -24,10 +24,8 @@ const SHARD_NODES_MIN: usize = 500;
 const SHARD_LATENCY_MIN: Duration = Duration::from_micros(500);
 
 /// The `sim` backend, which runs nodes in virtual time.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 pub struct Sim {
-    /// The requested fidelity, which only labels the backend. A run uses the one in its scenario.
-    pub fidelity: Fidelity,
     /// Maximum number of threads, or `None` to choose automatically.
     pub shards: Option<usize>,
     /// Whether to skip the memory check.
@@ -36,32 +34,21 @@ pub struct Sim {
 
 impl fmt::Display for Sim {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(out, "--on {} --fidelity {}", self.name(), self.fidelity.name())
+        out.write_str("--on sim")
     }
 }
 
 impl Backend for Sim {
-    fn name(&self) -> BackendKind {
-        BackendKind::Sim
-    }
-
-    fn fidelity(&self) -> Option<Fidelity> {
-        Some(self.fidelity)
-    }
-
     fn needs(&self, variant: &Variant) -> Result<ResourceNeeds, Error> {
         let factory = variant.require_factory()?;
-        let scenario = &variant.scenario;
-        let threads = if variant.command().is_some() {
-            1
-        } else {
-            shards(scenario.total_nodes(), scenario.latency_min())
-        };
+        let case = &variant.case;
+        let threads =
+            if variant.command().is_some() { 1 } else { shards(case.total_nodes(), case.latency_min()) };
 
         Ok(ResourceNeeds {
-            memory_bytes: Some(self.memory_bytes(scenario, factory)),
+            memory_bytes: Some(self.memory_bytes(case, factory)),
             descriptors: SPARE_DESCRIPTORS,
-            cores: Some(Self::cores(scenario, factory)),
+            cores: Some(Self::cores(case, factory)),
             // An explicit thread count applies to a single run, so don't run several in parallel.
             parallel_threads: if self.shards > Some(1) { None } else { Some(self.shards.unwrap_or(threads)) },
             ..ResourceNeeds::default()
@@ -78,8 +65,7 @@ impl Backend for Sim {
             return Ok(());
         }
 
-        let problem =
-            self.check_memory(&variant.scenario, factory, Resources::current().usable_memory_bytes());
+        let problem = self.check_memory(&variant.case, factory, Resources::current().usable_memory_bytes());
         problem.map_err(|why| {
             why.hint("lower `cluster.nodes`, the state size or the write rate, or free some memory")
                 .hint("`run`, `compare` and `load` skip this check with `--force`")
@@ -88,16 +74,14 @@ impl Backend for Sim {
 
     fn run(&self, variant: &Variant, progress: &mut dyn Progress) -> Result<Run, Error> {
         let factory = variant.require_factory()?;
-        let scenario = &variant.scenario;
+        let case = &variant.case;
 
-        let links = factory.limits(scenario, self.name())?;
-        let cluster = self.cluster(scenario, links, factory.nodes(scenario, self.name()));
+        debug_assert!(case.mode().is_simulated());
+        let links = factory.limits(case)?;
+        let cluster = self.cluster(case, links, factory.nodes(case));
         let mut measured = variant.drive(cluster, progress)?;
 
-        if factory.transport() == Transport::Quic
-            && scenario.fidelity() == Fidelity::Message
-            && scenario.needs_quic_fidelity()
-        {
+        if case.mode() == Mode::Messages && case.needs_quic_fidelity() {
             measured.verdict.add(Problem::NoCongestionControl);
         }
         Ok(measured)
@@ -105,15 +89,10 @@ impl Backend for Sim {
 }
 
 impl Sim {
-    /// Creates the backend from a scenario's `[run]` settings.
-    pub const fn from_settings(run: &RunSettings) -> Self {
-        Self { fidelity: run.fidelity, shards: None, force: false }
-    }
-
-    fn cluster(&self, scenario: &Scenario, links: PoolConfig, make: MakeNode) -> Box<dyn Cluster> {
-        let nodes = scenario.total_nodes();
-        let seed = scenario.run.seed;
-        let mut network = network(scenario);
+    fn cluster(&self, case: &Case, links: PoolConfig, make: MakeNode) -> Box<dyn Cluster> {
+        let nodes = case.total_nodes();
+        let seed = case.run.seed;
+        let mut network = network(case);
         let transport = make.transport();
         if transport == Transport::Tcp {
             // The kernel drops duplicates.
@@ -124,12 +103,12 @@ impl Sim {
         let address_book = address_book(nodes, network.ip);
         tracing::debug!(
             ?transport,
-            fidelity = scenario.fidelity().name(),
+            mode = ?case.mode(),
             cpu_per_packet = ?network.cpu_per_packet,
             "simulating"
         );
 
-        if transport == Transport::Quic && scenario.fidelity() == Fidelity::Quic {
+        if transport == Transport::Quic && case.mode() == Mode::Packets {
             return quic_cluster(nodes, threads, &network, quic_template(seed, links, make, address_book));
         }
         let idle_timeout = links.quic_idle_timeout();

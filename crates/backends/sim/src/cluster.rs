@@ -7,13 +7,13 @@ use std::{
 };
 
 use rumormill_harness::{
-    Action, Capabilities, Cluster, ContentionDetector, CounterSnapshot, Inspection, ProcessMeter,
-    ProgressSample, TimedEvent, processes_in,
+    Action, Cluster, ContentionDetector, CounterSnapshot, Inspection, ProcessMeter, ProgressSample,
+    TimedEvent, processes_in,
 };
 use rumormill_net::{
     NetworkConfig, PacketLog, QuicNode, QuicTemplate, StateQuery, StateReader, StateReport, TrafficCounters,
 };
-use rumormill_protocol::{Error, ExternalRuntime, IpVersion, NodeId, Time, Transport};
+use rumormill_protocol::{Error, ExternalRuntime, IpVersion, NodeId, Observations, Time, Transport};
 use rumormill_results::MachineUsage;
 
 use crate::{
@@ -183,17 +183,8 @@ impl<M: SimTransport> Cluster for SimCluster<M> {
         (0..self.nodes as u32).map(|node| address(self.ip, NodeId(node))).collect()
     }
 
-    fn capabilities(&self) -> Capabilities {
-        let unreported = self.external_runtime.iter().flat_map(|runtime| runtime.unreported());
-        Capabilities {
-            unreported: unreported.collect(),
-            reports_lost_writes: self
-                .external_runtime
-                .as_ref()
-                .is_some_and(|runtime| runtime.reports_lost_writes()),
-            reports_checksums: self.external_runtime.iter().any(|runtime| runtime.reports_checksums()),
-            ..Capabilities::default()
-        }
+    fn reports(&self, declared: Observations) -> Observations {
+        self.external_runtime.as_ref().map_or(declared, |runtime| runtime.reports())
     }
 
     fn now(&self) -> Time {

@@ -2,7 +2,7 @@
 
 use rumormill_harness::{NodeFactory, describe_size};
 use rumormill_protocol::{Error, units};
-use rumormill_scenario::{Fidelity, Scenario};
+use rumormill_scenario::{Case, Mode};
 
 use crate::Sim;
 
@@ -36,77 +36,70 @@ const QUIC_FACTOR: f64 = 4.0;
 
 impl Sim {
     /// Estimates the CPU time per simulated second, to within a factor of about 2.
-    pub(crate) fn cores(scenario: &Scenario, factory: &NodeFactory) -> f64 {
-        let nodes = scenario.cluster.nodes as f64;
-        let seconds = scenario.expected_duration().as_secs_f64();
+    pub(crate) fn cores(case: &Case, factory: &NodeFactory) -> f64 {
+        let nodes = case.cluster.nodes as f64;
+        let seconds = case.expected_duration().as_secs_f64();
 
-        let state_bytes = factory.footprint(scenario).state_bytes_per_second;
+        let state_bytes = factory.footprint(case).state_bytes_per_second;
         let state_byte_seconds =
-            if scenario.allows_bundles() { BUNDLED_STATE_BYTE_SECONDS } else { STATE_BYTE_SECONDS };
+            if case.allows_bundles() { BUNDLED_STATE_BYTE_SECONDS } else { STATE_BYTE_SECONDS };
 
-        let deliveries = scenario.random_write_count() * nodes / seconds;
-        let factor = if factory.fidelity(scenario) == Fidelity::Quic { QUIC_FACTOR } else { 1.0 };
+        let deliveries = case.random_write_count() * nodes / seconds;
+        let factor = if case.mode() == Mode::Packets { QUIC_FACTOR } else { 1.0 };
         factor
             * (nodes * IDLE_NODE_FRACTION + deliveries * DELIVERY_SECONDS + state_bytes * state_byte_seconds)
     }
 
     /// The memory that a cluster of `nodes` nodes needs, in bytes.
-    fn memory_bytes_with(&self, scenario: &Scenario, factory: &NodeFactory, nodes: usize) -> f64 {
-        let footprint = factory.footprint_at_size(scenario, nodes);
-        let mut bytes_per_node = match factory.fidelity(scenario) {
-            Fidelity::Auto | Fidelity::Message => footprint.node_bytes,
-            Fidelity::Quic => footprint.quic_node_bytes,
+    fn memory_bytes_with(&self, case: &Case, factory: &NodeFactory, nodes: usize) -> f64 {
+        let footprint = factory.footprint_at_size(case, nodes);
+        let mut bytes_per_node = match case.mode() {
+            Mode::Packets => footprint.quic_node_bytes,
+            _ => footprint.node_bytes,
         };
-        if !scenario.is_stable() {
+        if !case.is_stable() {
             bytes_per_node += RECOVERING_BYTES;
-        } else if scenario.has_writes() {
+        } else if case.has_writes() {
             bytes_per_node += WRITING_BYTES;
         }
-        bytes_per_node += scenario.state_memory_bytes() / scenario.total_nodes() as f64;
+        bytes_per_node += case.state_memory_bytes() / case.total_nodes() as f64;
 
-        let recent_writes = scenario.peak_writes_per_second() * DELIVERY_KEPT_SECONDS;
-        let kept_writes = scenario
-            .random_write_count()
-            .min(recent_writes + scenario.workload.writers.nodes().len().min(nodes) as f64);
+        let recent_writes = case.peak_writes_per_second() * DELIVERY_KEPT_SECONDS;
+        let kept_writes =
+            case.random_write_count().min(recent_writes + case.writers().len().min(nodes) as f64);
         bytes_per_node += kept_writes * DELIVERY_BYTES;
-        bytes_per_node += scenario.changed_keys_per_node() * footprint.changed_key_bytes;
+        bytes_per_node += case.changed_keys_per_node() * footprint.changed_key_bytes;
 
         // Each node decodes its own copy of a value from QUIC packets, and only the sync strategies deduplicate them.
-        let is_shared =
-            factory.fidelity(scenario) != Fidelity::Quic || scenario.node.capabilities.sync.is_some();
+        let is_shared = case.mode() != Mode::Packets || case.subject().sync.is_some();
         let value_copies = if is_shared { 1 } else { nodes };
 
         PROCESS_BYTES
-            + written_bytes(scenario, value_copies)
+            + written_bytes(case, value_copies)
             + nodes as f64 * (bytes_per_node + nodes as f64 * footprint.member_bytes)
     }
 
     /// Estimates a scenario's memory usage in bytes.
-    pub fn memory_bytes(&self, scenario: &Scenario, factory: &NodeFactory) -> f64 {
-        self.memory_bytes_with(scenario, factory, scenario.total_nodes())
+    pub fn memory_bytes(&self, case: &Case, factory: &NodeFactory) -> f64 {
+        self.memory_bytes_with(case, factory, case.total_nodes())
     }
 
     /// Checks that a scenario fits in `usable_bytes` of memory.
     ///
     /// # Errors
     /// Returns [`Error::input`] if it doesn't, with an estimate of how many nodes would fit.
-    pub fn check_memory(
-        &self,
-        scenario: &Scenario,
-        factory: &NodeFactory,
-        usable_bytes: f64,
-    ) -> Result<(), Error> {
-        let needed = self.memory_bytes(scenario, factory);
+    pub fn check_memory(&self, case: &Case, factory: &NodeFactory, usable_bytes: f64) -> Result<(), Error> {
+        let needed = self.memory_bytes(case, factory);
         if needed <= usable_bytes {
             return Ok(());
         }
 
         // Binary search for the largest cluster that fits.
         let mut fits = 0;
-        let mut too_many = scenario.total_nodes();
+        let mut too_many = case.total_nodes();
         while too_many - fits > 1 {
             let middle = usize::midpoint(fits, too_many);
-            if self.memory_bytes_with(scenario, factory, middle) <= usable_bytes {
+            if self.memory_bytes_with(case, factory, middle) <= usable_bytes {
                 fits = middle;
             } else {
                 too_many = middle;
@@ -117,7 +110,7 @@ impl Sim {
         let step = 10usize.pow(fits.checked_ilog10().unwrap_or(0).saturating_sub(1));
         Err(Error::input(format!(
             "{}, which needs about {} of memory, but only {} is usable (about {} nodes fit)",
-            describe_size(scenario),
+            describe_size(case),
             units::bytes(needed),
             units::bytes(usable_bytes),
             fits / step * step
@@ -126,8 +119,8 @@ impl Sim {
 }
 
 /// The memory of the written values, which add to the initial state, which is never freed.
-fn written_bytes(scenario: &Scenario, copies: usize) -> f64 {
-    let latest = scenario.random_write_count().min(scenario.stored_data().keys as f64);
-    let in_flight = scenario.peak_writes_per_second() * VALUE_KEPT_SECONDS;
-    (latest * copies as f64 + in_flight) * scenario.workload.write_bytes as f64
+fn written_bytes(case: &Case, copies: usize) -> f64 {
+    let latest = case.random_write_count().min(case.stored_data().keys as f64);
+    let in_flight = case.peak_writes_per_second() * VALUE_KEPT_SECONDS;
+    (latest * copies as f64 + in_flight) * case.workload.write_bytes as f64
 }

@@ -7,18 +7,17 @@ use rumormill_harness::{
 };
 use rumormill_protocol::Error;
 use rumormill_results::Run;
-use rumormill_scenario::Scenario;
+use rumormill_scenario::{BackendKind, Case, key};
 
 use crate::Sim;
 
-/// Creates a variant that runs in virtual time.
+/// Creates the variant of a simulated case.
 ///
 /// # Errors
 /// Fails if the scenario's protocol is unknown or doesn't support it.
-pub fn build_variant(scenario: Scenario, registry: &Registry) -> Result<Variant, Error> {
-    let factory = registry.named(&scenario.protocol)?;
-    let backend = Arc::new(Sim::from_settings(&scenario.run));
-    let mut variant = Variant::new(scenario, factory, backend);
+pub fn build_variant(case: Case, registry: &Registry) -> Result<Variant, Error> {
+    let factory = registry.named(&case.protocol)?;
+    let mut variant = Variant::new(case, Some(factory), Arc::new(Sim::default()));
 
     comparison::check(slice::from_ref(&variant))?;
     variant.preflight()?;
@@ -37,6 +36,7 @@ pub fn simulate(registry: &Registry, preset: &str, settings: &[&str]) -> Result<
     for setting in settings {
         builder.set(setting)?;
     }
+    builder.assign(key::ON, BackendKind::Sim)?;
     build_variant(builder.finish()?, registry)?.measure_with_origin(registry, &mut NoProgress)
 }
 

@@ -4,7 +4,7 @@ use std::{fmt, sync::Arc};
 
 use rumormill_protocol::Error;
 use rumormill_results::Run;
-use rumormill_scenario::{BackendKind, Fidelity, Scenario};
+use rumormill_scenario::Case;
 
 use crate::{Progress, Variant};
 
@@ -13,9 +13,6 @@ use crate::{Progress, Variant};
 /// `Display` prints the command-line options that select this backend, omitting those that don't affect
 /// results.
 pub trait Backend: fmt::Display + Send + Sync {
-    /// The backend's name in results.
-    fn name(&self) -> BackendKind;
-
     /// Measures a variant, typically by starting a [`Cluster`](crate::Cluster) and passing it to
     /// [`Variant::drive`].
     ///
@@ -43,13 +40,8 @@ pub trait Backend: fmt::Display + Send + Sync {
         Ok(())
     }
 
-    /// The requested fidelity, which [`Variant::new`] resolves, or `None` for real nodes.
-    fn fidelity(&self) -> Option<Fidelity> {
-        None
-    }
-
     /// Roughly the highest write rate that the harness can record, if that may limit a load test.
-    fn recordable_writes_per_second(&self, _scenario: &Scenario) -> Option<f64> {
+    fn recordable_writes_per_second(&self, _scenario: &Case) -> Option<f64> {
         None
     }
 

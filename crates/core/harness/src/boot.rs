@@ -2,10 +2,10 @@
 
 use std::{sync::Arc, time::Duration};
 
-use rumormill_protocol::{Command, Contact, Entry, IpVersion, NodeId, ProtocolCapabilities, Time, WarmBoot};
+use rumormill_protocol::{Command, Contact, Entry, IpVersion, NodeId, Subject, Time, WarmBoot};
 use rumormill_recorder::{BootResult, INITIAL_WRITE, is_member};
 use rumormill_results::Phase;
-use rumormill_scenario::{Boot, Scenario};
+use rumormill_scenario::{Boot, Case};
 
 use crate::{
     Action, Cluster, NodeProgress, ProgressSample, TimedEvent,
@@ -29,7 +29,7 @@ const CONSECUTIVE_CHECKS: usize = 2;
 /// until each has had all of its pinned connections at some point. We can't require them all at the same moment,
 /// because in a large cluster some node is always replacing a neighbor.
 pub(crate) fn boot(
-    scenario: &Scenario,
+    case: &Case,
     cluster: &mut dyn Cluster,
     ticker: &mut Ticker<'_>,
     report: &mut BootResult,
@@ -41,13 +41,13 @@ pub(crate) fn boot(
 
     let mut contacts = cluster.contacts();
     // The remaining nodes join later.
-    contacts.truncate(scenario.cluster.nodes);
+    contacts.truncate(case.cluster.nodes);
 
-    report.has_joined = scenario.cluster.boot == Boot::Join;
-    let warm = if report.has_joined { scenario.cluster.seeds.count() } else { contacts.len() };
+    report.has_joined = case.cluster.boot == Boot::Join;
+    let warm = if report.has_joined { case.cluster.seeds.count() } else { contacts.len() };
     let (seeds, others) = contacts.split_at(warm.min(contacts.len()));
-    let warm_state = Arc::new(warm_boot(scenario, &contacts));
-    let mut progress = BootProgress::new(cluster.now(), contacts.len(), scenario, report);
+    let warm_state = Arc::new(warm_boot(case, &contacts));
+    let mut progress = BootProgress::new(cluster.now(), contacts.len(), case, report);
 
     // Schedule remote commands in advance so that all hosts start together, whatever their latency.
     cluster.await_connections();
@@ -65,7 +65,7 @@ pub(crate) fn boot(
     for other in others {
         ticker.check_interruption()?;
         let at = cluster.now() + delay;
-        join(scenario, cluster, at, other.id, seeds)?;
+        join(case, cluster, at, other.id, seeds)?;
     }
 
     // Measure from the moment the last node starts.
@@ -85,21 +85,21 @@ pub(crate) fn boot(
 /// Builds the initial membership and state for all nodes in a warm boot, or otherwise for the seeds.
 ///
 /// The result depends only on the arguments, so each process can compute its own copy.
-pub fn warm_boot(scenario: &Scenario, contacts: &[Contact]) -> WarmBoot {
-    let warm = match scenario.cluster.boot {
-        Boot::Warm => scenario.cluster.nodes,
-        Boot::Join => scenario.cluster.seeds.count(),
+pub fn warm_boot(case: &Case, contacts: &[Contact]) -> WarmBoot {
+    let warm = match case.cluster.boot {
+        Boot::Warm => case.cluster.nodes,
+        Boot::Join => case.cluster.seeds.count(),
     };
     let seeds = &contacts[..warm.min(contacts.len())];
-    let seed_entries = seeds.iter().flat_map(|seed| warm_entries(scenario, seed.id)).collect();
+    let seed_entries = seeds.iter().flat_map(|seed| warm_entries(case, seed.id)).collect();
     let mut boot = WarmBoot::new(seeds.to_vec(), seed_entries);
-    boot.is_long_running = scenario.cluster.boot == Boot::Warm;
-    boot.prepares_for_writes = boot.is_long_running && scenario.has_writes();
+    boot.is_long_running = case.cluster.boot == Boot::Warm;
+    boot.prepares_for_writes = boot.is_long_running && case.has_writes();
     boot
 }
 
 fn join(
-    scenario: &Scenario,
+    case: &Case,
     cluster: &mut dyn Cluster,
     at: Time,
     node: NodeId,
@@ -107,11 +107,11 @@ fn join(
 ) -> Result<(), Abort> {
     cluster.schedule_action(at, node, Action::Command(Command::Join { seeds: seeds.to_vec() }))?;
     // `preload` writes their keys once the cluster has formed.
-    if scenario.node.is_external_store() {
+    if case.subject().is_external_store() {
         return Ok(());
     }
 
-    for Entry { key, value, .. } in entries(scenario, node) {
+    for Entry { key, value, .. } in entries(case, node) {
         cluster.schedule_action(
             at,
             node,
@@ -126,16 +126,16 @@ struct BootProgress<'a> {
     report: &'a mut BootResult,
     /// Whether each node has ever been seen with complete membership and all pinned connections up.
     was_linked: Vec<bool>,
-    capabilities: ProtocolCapabilities,
+    subject: &'a Subject,
     ip: IpVersion,
 }
 
 impl<'a> BootProgress<'a> {
-    fn new(began: Time, nodes: usize, scenario: &Scenario, report: &'a mut BootResult) -> Self {
+    fn new(began: Time, nodes: usize, case: &'a Case, report: &'a mut BootResult) -> Self {
         let was_linked = vec![false; nodes];
-        let capabilities = scenario.node.capabilities;
-        let ip = scenario.network.ip;
-        Self { began_at: began, report, was_linked, capabilities, ip }
+        let subject = case.subject();
+        let ip = case.network.ip;
+        Self { began_at: began, report, was_linked, subject, ip }
     }
 
     fn wait(
@@ -205,7 +205,7 @@ impl<'a> BootProgress<'a> {
     }
 
     fn knows_all(&self, node: &NodeProgress) -> bool {
-        is_member(&self.capabilities, node.alive, self.was_linked.len()) && !node.crashed
+        is_member(self.subject, node.alive, self.was_linked.len()) && !node.crashed
     }
 
     /// Updates `was_linked` and returns the number of nodes that are up.

@@ -3,9 +3,10 @@
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 use rumormill_net::PacketLog;
-use rumormill_protocol::{Contact, Error, IpVersion, NodeId, Time};
-use rumormill_recorder::{Capabilities, CounterSnapshot, ProgressSample, TimedEvent};
-use rumormill_results::{FleetResult, Histogram, MachineUsage};
+use rumormill_protocol::{Contact, Error, IpVersion, NodeId, Observations, Time};
+use rumormill_recorder::{CounterSnapshot, ProgressSample, TimedEvent};
+use rumormill_results::{FleetResult, Histogram, MachineUsage, Optimization};
+use serde::{Deserialize, Serialize};
 
 use crate::{Action, DeliveryBatch, Inspection, PacketCounts, RemoteCluster, StateQuery, StateReport};
 
@@ -27,8 +28,15 @@ pub trait Cluster {
         contacts(self.addresses())
     }
 
-    /// Backend properties to record in the result.
-    fn capabilities(&self) -> Capabilities;
+    /// How the sockets and QUIC are set up. Empty without them.
+    fn transport_setup(&self) -> TransportSetup {
+        TransportSetup::default()
+    }
+
+    /// What the nodes report, given what their subject has `declared`. A library only says once it runs.
+    fn reports(&self, declared: Observations) -> Observations {
+        declared
+    }
 
     /// The time since the run began.
     fn now(&self) -> Time;
@@ -198,3 +206,16 @@ pub fn contacts(addresses: impl IntoIterator<Item = SocketAddr>) -> Vec<Contact>
 
 /// A callback that returns whether the user has interrupted the run.
 pub type Interrupted = Arc<dyn Fn() -> bool + Send + Sync>;
+
+/// How a backend has set up the sockets and QUIC of real nodes.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TransportSetup {
+    /// The receive buffer that the operating system granted each socket, in bytes.
+    pub socket_receive_buffer_bytes: Option<u64>,
+    /// The send buffer that the operating system granted each socket, in bytes.
+    pub socket_send_buffer_bytes: Option<u64>,
+    /// The crypto provider that QUIC uses.
+    pub crypto_provider: Option<String>,
+    /// Optimizations that are always active for these nodes.
+    pub optimizations: Vec<Optimization>,
+}

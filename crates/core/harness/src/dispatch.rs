@@ -8,7 +8,7 @@ use std::{collections::VecDeque, time::Duration};
 
 use rumormill_protocol::{Command, Contact, Key, NodeId, NodeSet, Time, Value};
 use rumormill_recorder::Recorder;
-use rumormill_scenario::{FaultKind, Scenario};
+use rumormill_scenario::{Case, FaultKind};
 
 use crate::{
     Action,
@@ -25,7 +25,7 @@ const WRITE_DELAY_MAX: Duration = Duration::from_secs(1);
 
 /// Produces all actions for one measurement.
 pub(crate) struct Dispatcher<'a> {
-    scenario: &'a Scenario,
+    case: &'a Case,
     /// `None` once the run was stopped.
     schedule: Option<Schedule>,
     /// When to stop nodes that have left gracefully.
@@ -94,18 +94,13 @@ enum TransitionKind {
 impl<'a> Dispatcher<'a> {
     /// Creates a dispatcher for a measurement whose warm-up begins at `start`. Write numbers continue from
     /// `recorder`'s.
-    pub(crate) fn new(
-        scenario: &'a Scenario,
-        contacts: Vec<Contact>,
-        start: Time,
-        recorder: &Recorder<'_>,
-    ) -> Self {
+    pub(crate) fn new(case: &'a Case, contacts: Vec<Contact>, start: Time, recorder: &Recorder<'_>) -> Self {
         Self {
-            scenario,
-            schedule: Some(Schedule::new(scenario, &scenario.plan, start)),
-            exits: exits(scenario, start),
+            case,
+            schedule: Some(Schedule::new(case, &case.plan(), start)),
+            exits: exits(case, start),
             up: contacts.iter().map(|contact| contact.id).filter(|&node| recorder.is_up(node)).collect(),
-            faults: FaultInjector::new(scenario, contacts),
+            faults: FaultInjector::new(case, contacts),
             last_sequence_number: recorder.last_sequence_number(),
         }
     }
@@ -221,7 +216,7 @@ impl<'a> Dispatcher<'a> {
             }
         }
 
-        let faults = &self.scenario.plan.faults;
+        let faults = &self.case.plan().faults;
         match kind {
             TransitionKind::Begin(fault) if faults[fault].kind == FaultKind::JoinStorm => {
                 self.set_liveness(&faults[fault].nodes, true);
@@ -269,23 +264,17 @@ impl Request {
 
 impl Transition {
     /// Records that the transition happens at this time.
-    pub(crate) fn record(
-        self,
-        at: Time,
-        scenario: &Scenario,
-        recorder: &mut Recorder<'_>,
-        ticker: &mut Ticker<'_>,
-    ) {
+    pub(crate) fn record(self, at: Time, case: &Case, recorder: &mut Recorder<'_>, ticker: &mut Ticker<'_>) {
         match self.kind {
             TransitionKind::Begin(number) => {
-                let fault = &scenario.plan.faults[number];
+                let fault = &case.plan().faults[number];
                 if matches!(fault.kind, FaultKind::JoinStorm | FaultKind::Leave) {
                     ticker.set_presence(fault.nodes.iter().copied(), fault.kind == FaultKind::JoinStorm);
                 }
                 recorder.begin_fault(number, at);
             }
             TransitionKind::End(number) => {
-                let fault = &scenario.plan.faults[number];
+                let fault = &case.plan().faults[number];
                 if fault.kind == FaultKind::Leave {
                     ticker.set_presence(fault.nodes.iter().copied(), true);
                 }

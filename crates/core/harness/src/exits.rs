@@ -3,7 +3,7 @@
 use std::{collections::VecDeque, time::Duration};
 
 use rumormill_protocol::{NodeId, Time};
-use rumormill_scenario::{FaultKind, PlannedFault, Scenario};
+use rumormill_scenario::{Case, FaultKind, PlannedFault};
 
 /// Time allowed for delivering a leave message, including retransmissions.
 const DELIVERY_TIME: Duration = Duration::from_secs(5);
@@ -12,16 +12,15 @@ const DELIVERY_TIME: Duration = Duration::from_secs(5);
 const DELIVERY_LATENCIES: u32 = 10;
 
 /// Returns when to stop each departing node, in time order, for a warm-up that begins at `start`.
-pub(crate) fn exits(scenario: &Scenario, start: Time) -> VecDeque<(Time, NodeId)> {
-    let fault_lead_time = scenario.phases.fault_lead_time;
-    let faults_from = start + (scenario.phases.warm_up - fault_lead_time);
-    let grace =
-        scenario.node.capabilities.leave_time + DELIVERY_TIME + DELIVERY_LATENCIES * scenario.latency_max();
-    let faults = &scenario.plan.faults;
+pub(crate) fn exits(case: &Case, start: Time) -> VecDeque<(Time, NodeId)> {
+    let fault_lead_time = case.phases.fault_lead_time;
+    let faults_from = start + (case.phases.warm_up - fault_lead_time);
+    let grace = case.subject().leave_time + DELIVERY_TIME + DELIVERY_LATENCIES * case.latency_max();
+    let faults = &case.plan().faults;
     let suspensions: Vec<_> = faults.iter().filter(|fault| fault.kind.suspends_nodes()).collect();
 
     let mut exits = Vec::new();
-    for &(at, node) in &scenario.plan.leaves {
+    for &(at, node) in &case.plan().leaves {
         exits.push((faults_from + resumed_at(&suspensions, node, fault_lead_time + at) + grace, node));
     }
 

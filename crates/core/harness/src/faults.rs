@@ -7,24 +7,24 @@ use std::{sync::Arc, time::Duration};
 
 use rumormill_protocol::{Command, Contact, NodeId, NodeSet};
 use rumormill_recorder::INITIAL_WRITE;
-use rumormill_scenario::{Direction, FaultKind, HostState, PlannedFault, Scenario};
+use rumormill_scenario::{Case, Direction, FaultKind, HostState, PlannedFault};
 
 use crate::{Action, ClockRate, Impairment, address_after_changes, workload::entries};
 
 /// Translates a scenario's faults and joins into actions on individual nodes.
 pub(crate) struct FaultInjector<'a> {
-    scenario: &'a Scenario,
+    case: &'a Case,
     /// All nodes, including those that join later.
     contacts: Vec<Contact>,
 }
 
 impl<'a> FaultInjector<'a> {
-    pub(crate) const fn new(scenario: &'a Scenario, contacts: Vec<Contact>) -> Self {
-        Self { scenario, contacts }
+    pub(crate) const fn new(case: &'a Case, contacts: Vec<Contact>) -> Self {
+        Self { case, contacts }
     }
 
     fn faults(&self) -> &'a [PlannedFault] {
-        &self.scenario.plan.faults
+        &self.case.plan().faults
     }
 
     /// Returns the actions that start a fault.
@@ -53,7 +53,7 @@ impl<'a> FaultInjector<'a> {
 
     /// Returns the commands that make a new node join and write its initial keys.
     pub(crate) fn join(&self, node: NodeId, at: Duration) -> Vec<(NodeId, Action)> {
-        let initial_entries = entries(self.scenario, node).into_iter();
+        let initial_entries = entries(self.case, node).into_iter();
         let puts = initial_entries.map(|entry| Command::Put {
             request_id: INITIAL_WRITE,
             key: entry.key,
@@ -65,11 +65,11 @@ impl<'a> FaultInjector<'a> {
 
     /// The seeds for a node that joins at time `at`.
     pub(crate) fn seeds(&self, node: NodeId, at: Duration) -> Vec<Contact> {
-        let mut seeds = self.scenario.plan.seeds.clone();
+        let mut seeds = self.case.plan().seeds.clone();
         if seeds.is_empty() {
             // A rolling restart of the whole cluster leaves no fixed seeds, so use the first live nodes.
             let others = self.members(at).into_iter().map(|contact| contact.id).filter(|id| *id != node);
-            seeds = others.take(self.scenario.cluster.seeds.count()).collect();
+            seeds = others.take(self.case.cluster.seeds.count()).collect();
         }
 
         let mut contacts = Vec::new();
@@ -83,11 +83,11 @@ impl<'a> FaultInjector<'a> {
 
     /// The nodes that are up at time `at`.
     fn members(&self, at: Duration) -> Vec<Contact> {
-        let plan = &self.scenario.plan;
-        let fault_lead_time = self.scenario.phases.fault_lead_time;
+        let plan = &self.case.plan();
+        let fault_lead_time = self.case.phases.fault_lead_time;
 
         let mut is_up = vec![false; self.contacts.len()];
-        is_up[..self.scenario.cluster.nodes].fill(true);
+        is_up[..self.case.cluster.nodes].fill(true);
         for (_, node) in plan.joins.iter().filter(|(joined, _)| fault_lead_time + *joined <= at) {
             is_up[node.index()] = true;
         }

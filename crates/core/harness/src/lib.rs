@@ -36,7 +36,7 @@ mod workload;
 
 pub use backend::{Backend, ResourceNeeds};
 pub use boot::warm_boot;
-pub use cluster::{Cluster, Interrupted, contacts};
+pub use cluster::{Cluster, Interrupted, TransportSetup, contacts};
 
 pub use factory::{NodeFactory, describe_size};
 pub use live_run::LiveRun;
@@ -61,7 +61,6 @@ pub use rumormill_net::{
     address_after_changes,
 };
 pub use rumormill_recorder::{
-    Capabilities, CounterSnapshot, DeliveryBatch, INITIAL_WRITE, InterfaceCounter, ProgressSample, Stall,
-    TimedEvent,
+    CounterSnapshot, DeliveryBatch, INITIAL_WRITE, InterfaceCounter, ProgressSample, Stall, TimedEvent,
 };
 pub use rumormill_results::Phase;

@@ -6,7 +6,7 @@ use std::{
 };
 
 use rumormill_results::{FaultReport, Histogram, TimeSeries};
-use rumormill_scenario::Scenario;
+use rumormill_scenario::Case;
 
 use crate::LiveStatus;
 
@@ -36,8 +36,8 @@ impl LiveRun {
     }
 
     /// Schedules a measurement whose warm-up begins `delay` after the end of the series.
-    pub(crate) fn plan(&mut self, scenario: &Scenario, delay: Duration) {
-        let start_seconds = self.series.seconds() + (delay + scenario.phases.warm_up).as_secs_f64();
+    pub(crate) fn plan(&mut self, case: &Case, delay: Duration) {
+        let start_seconds = self.series.seconds() + (delay + case.phases.warm_up).as_secs_f64();
         // An overloaded warm-up starts over, which replaces its schedule.
         if !self.has_measured {
             self.series.origin_seconds = start_seconds;
@@ -46,8 +46,8 @@ impl LiveRun {
         }
 
         let mut at_seconds = start_seconds - self.series.origin_seconds;
-        let faults_from_us = ((at_seconds - scenario.phases.fault_lead_time.as_secs_f64()) * 1e6) as i64;
-        self.faults.extend(scenario.plan.faults.iter().map(|fault| FaultReport {
+        let faults_from_us = ((at_seconds - case.phases.fault_lead_time.as_secs_f64()) * 1e6) as i64;
+        self.faults.extend(case.plan().faults.iter().map(|fault| FaultReport {
             kind: fault.kind,
             nodes: fault.nodes.len() as u64,
             at_us: faults_from_us + fault.at.as_micros() as i64,
@@ -56,7 +56,7 @@ impl LiveRun {
             ..FaultReport::default()
         }));
 
-        for stage in &scenario.stages {
+        for stage in &case.stages {
             self.stage_starts_seconds.push(at_seconds);
             at_seconds += stage.duration.as_secs_f64();
         }

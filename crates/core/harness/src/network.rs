@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use rumormill_net::{LinkCapacity, NetworkConfig, Path, Zones};
-use rumormill_scenario::{NetworkPath, NetworkSettings, Scenario};
+use rumormill_scenario::{Case, NetworkPath, NetworkSettings};
 
 /// Returns the network model configuration for `scenario`.
-pub fn network(scenario: &Scenario) -> NetworkConfig {
+pub fn network(case: &Case) -> NetworkConfig {
     let &NetworkSettings {
         ip,
         latency,
@@ -18,16 +18,16 @@ pub fn network(scenario: &Scenario) -> NetworkConfig {
         reorder,
         duplicate,
         ..
-    } = &scenario.network;
+    } = &case.network;
 
-    let zones = scenario.zones.len();
+    let zones = case.zones.len();
     let mut paths = Vec::new();
     for from in 0..zones {
-        paths.push((0..zones).map(|to| path(scenario, from, to)).collect());
+        paths.push((0..zones).map(|to| path(case, from, to)).collect());
     }
-    let zones = (zones > 0).then(|| Arc::new(Zones::new(scenario.zone_of_nodes(), paths)));
+    let zones = (zones > 0).then(|| Arc::new(Zones::new(case.zone_of_nodes(), paths)));
 
-    let groups = scenario.group_link_rates().map(|(nodes, [up, down])| {
+    let groups = case.group_link_rates().map(|(nodes, [up, down])| {
         (nodes, LinkCapacity { up: up.bits_per_second, down: down.bits_per_second })
     });
 
@@ -39,7 +39,7 @@ pub fn network(scenario: &Scenario) -> NetworkConfig {
         loss_burst,
         rate_bits_per_second: rate.bits_per_second,
         down_bits_per_second: down.bits_per_second,
-        cpu_per_packet: scenario.cluster.cpu_per_packet,
+        cpu_per_packet: case.cluster.cpu_per_packet,
         groups: groups.collect(),
         reorder,
         duplicate,
@@ -48,7 +48,7 @@ pub fn network(scenario: &Scenario) -> NetworkConfig {
 }
 
 /// The network between two zones.
-fn path(scenario: &Scenario, from: usize, to: usize) -> Path {
-    let NetworkPath { latency, jitter, loss, rate } = scenario.network_between(from, to);
+fn path(case: &Case, from: usize, to: usize) -> Path {
+    let NetworkPath { latency, jitter, loss, rate } = case.network_between(from, to);
     Path { latency, jitter, loss, rate_bits_per_second: rate.bits_per_second }
 }

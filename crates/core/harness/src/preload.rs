@@ -11,7 +11,7 @@ use std::{
 use rumormill_protocol::{Command, Dot, Entry, Event, Key, NodeId};
 use rumormill_recorder::INITIAL_WRITE;
 use rumormill_results::Problem;
-use rumormill_scenario::Scenario;
+use rumormill_scenario::Case;
 
 use crate::{
     Action, Cluster, TimedEvent, progress::Ticker, steady::run_idle, stop::Abort, workload::entries,
@@ -28,12 +28,12 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Writes the initial values, and returns a problem if they stop spreading.
 pub(crate) fn preload(
-    scenario: &Scenario,
+    case: &Case,
     cluster: &mut dyn Cluster,
     ticker: &mut Ticker<'_>,
     record: &mut dyn FnMut(TimedEvent),
 ) -> Result<Option<Problem>, Abort> {
-    let waves = waves(scenario);
+    let waves = waves(case);
     let total = waves.iter().map(Vec::len).sum::<usize>() as u64;
     if waves.len() > QUICK_WAVES_MAX {
         ticker
@@ -55,16 +55,16 @@ pub(crate) fn preload(
         for Entry { dot, key, value, .. } in writes {
             cluster
                 .act(dot.writer, Action::Command(Command::Put { request_id: INITIAL_WRITE, key, value }))?;
-            run(cluster, &mut wave, scenario.node.capabilities.period / count as u32)?;
+            run(cluster, &mut wave, case.subject().period / count as u32)?;
         }
 
         let mut stalled = Duration::ZERO;
-        while wave.count_spread(scenario.cluster.nodes) < count && stalled < stall_timeout(scenario) {
+        while wave.count_spread(case.cluster.nodes) < count && stalled < stall_timeout(case) {
             let waited = run(cluster, &mut wave, POLL_INTERVAL)?;
             stalled = if std::mem::take(&mut wave.has_advanced) { Duration::ZERO } else { stalled + waited };
         }
 
-        let arrived = wave.count_spread(scenario.cluster.nodes);
+        let arrived = wave.count_spread(case.cluster.nodes);
         spread += arrived as u64;
         if arrived < count {
             return Ok(Some(Problem::IncompleteState { spread, total }));
@@ -74,28 +74,28 @@ pub(crate) fn preload(
 }
 
 /// A generous estimate of how long [`preload`] takes.
-pub(crate) fn duration_max(scenario: &Scenario) -> Duration {
-    stall_timeout(scenario) * waves(scenario).len() as u32
+pub(crate) fn duration_max(case: &Case) -> Duration {
+    stall_timeout(case) * waves(case).len() as u32
 }
 
 /// Long enough for a rare full sync to repair what gossip has missed.
-fn stall_timeout(scenario: &Scenario) -> Duration {
-    120 * scenario.node.capabilities.period.max(Duration::from_secs(1))
+fn stall_timeout(case: &Case) -> Duration {
+    120 * case.subject().period.max(Duration::from_secs(1))
 }
 
 /// The keys that each node writes, in order.
-pub(crate) fn keys(scenario: &Scenario) -> Vec<Vec<Key>> {
-    entries_by_node(scenario).map(|entries| entries.into_iter().map(|entry| entry.key).collect()).collect()
+pub(crate) fn keys(case: &Case) -> Vec<Vec<Key>> {
+    entries_by_node(case).map(|entries| entries.into_iter().map(|entry| entry.key).collect()).collect()
 }
 
-fn entries_by_node(scenario: &Scenario) -> impl Iterator<Item = Vec<Entry>> {
-    let nodes = if scenario.node.is_external_store() { scenario.cluster.nodes as u32 } else { 0 };
-    (0..nodes).map(|id| entries(scenario, NodeId(id)))
+fn entries_by_node(case: &Case) -> impl Iterator<Item = Vec<Entry>> {
+    let nodes = if case.subject().is_external_store() { case.cluster.nodes as u32 } else { 0 };
+    (0..nodes).map(|id| entries(case, NodeId(id)))
 }
 
 /// Groups the initial values, taking turns among their writers.
-fn waves(scenario: &Scenario) -> Vec<Vec<Entry>> {
-    let mut all: Vec<Entry> = entries_by_node(scenario).flatten().collect();
+fn waves(case: &Case) -> Vec<Vec<Entry>> {
+    let mut all: Vec<Entry> = entries_by_node(case).flatten().collect();
     all.sort_by_key(|entry| entry.dot.counter);
 
     let mut waves: Vec<Vec<Entry>> = Vec::new();

@@ -14,7 +14,7 @@ use rumormill_recorder::{
     wire_bytes_by_category,
 };
 use rumormill_results::{Histogram, MachineUsage, Phase, SeriesInterval, TimeSeries};
-use rumormill_scenario::{Phases, Scenario};
+use rumormill_scenario::{Case, Phases};
 
 use crate::{
     Cluster, Interrupted, LiveRun, NodeProgress, ProgressSample, machine::UsageSampler, stop::Abort,
@@ -248,18 +248,13 @@ pub(crate) struct Ticker<'a> {
 }
 
 impl<'a> Ticker<'a> {
-    pub(crate) fn new(
-        progress: &'a mut dyn Progress,
-        now: Time,
-        scenario: &Scenario,
-        real_time: bool,
-    ) -> Self {
-        let ip = scenario.network.ip;
+    pub(crate) fn new(progress: &'a mut dyn Progress, now: Time, case: &Case, real_time: bool) -> Self {
+        let ip = case.network.ip;
         Self {
             run: progress.live_run().upgrade().unwrap_or_default(),
             is_watched: progress.live_run().strong_count() > 0,
             progress,
-            phases: scenario.phases.clone(),
+            phases: case.phases.clone(),
             phase: Phase::Boot,
             began_at: now,
             timeline: Vec::new(),
@@ -477,9 +472,9 @@ impl<'a> Ticker<'a> {
     }
 
     /// Announces the next measurement, whose warm-up begins at `start`.
-    pub(crate) fn plan(&mut self, scenario: &Scenario, start: Time) {
-        self.phases = scenario.phases.clone();
-        LiveRun::lock(&self.run).plan(scenario, start - self.last);
+    pub(crate) fn plan(&mut self, case: &Case, start: Time) {
+        self.phases = case.phases.clone();
+        LiveRun::lock(&self.run).plan(case, start - self.last);
     }
 
     pub(crate) fn progress(&mut self) -> &mut dyn Progress {
@@ -519,7 +514,7 @@ mod tests {
     use super::*;
     use crate::{CounterSnapshot, NodeSnapshot};
 
-    fn scenario() -> Scenario {
+    fn scenario() -> Case {
         crate::testing::builder().finish().expect("the defaults are valid")
     }
 

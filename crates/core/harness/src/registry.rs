@@ -1,16 +1,16 @@
 //! The registry of available protocols.
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
-use rumormill_protocol::{AnySpec, Error, ExternalDeclaration, NodeId, ProtocolSpec, spec};
-use rumormill_scenario::{Protocols, Scenario, ScenarioBuilder};
+use rumormill_protocol::{AnySpec, Declaration, Error, NodeId, ProtocolSpec, SubjectKind, spec};
+use rumormill_scenario::{Case, DeclaredProtocol, Protocols, ScenarioBuilder};
 
 use crate::NodeFactory;
 
 /// Maps names to protocols. By convention, each protocol crate exports an `all` function to populate it.
 #[derive(Clone, Default)]
 pub struct Registry {
-    factories: Vec<NodeFactory>,
+    factories: BTreeMap<String, NodeFactory>,
     protocols: Protocols,
 }
 
@@ -29,9 +29,9 @@ impl Extend<Arc<dyn AnySpec>> for Registry {
     /// Adds protocols, replacing any with the same name.
     fn extend<I: IntoIterator<Item = Arc<dyn AnySpec>>>(&mut self, specs: I) {
         for spec in specs {
-            self.protocols.insert(spec.as_ref());
-            self.factories.retain(|factory| factory.name() != spec.name());
-            self.factories.push(NodeFactory { spec });
+            let declaration = spec.declaration();
+            self.factories.insert(declaration.name.clone(), NodeFactory { spec });
+            self.protocols.declare(declaration);
         }
     }
 }
@@ -49,9 +49,9 @@ impl Registry {
         self.extend([spec::<P>()]);
     }
 
-    /// Registers what a program's recipe declares.
-    pub fn add_program(&mut self, recipe: &'static str, declaration: ExternalDeclaration) {
-        self.protocols.add_program(recipe, declaration);
+    /// Registers a subject whose backend supplies the nodes.
+    pub fn declare(&mut self, declaration: Declaration) {
+        self.protocols.declare(declaration);
     }
 
     /// Registers a hint to show when the user selects an unavailable protocol.
@@ -70,14 +70,9 @@ impl Registry {
         ScenarioBuilder::new(self.protocols.clone())
     }
 
-    /// All protocol names, in registration order.
-    pub fn names(&self) -> impl Iterator<Item = &'static str> + '_ {
-        self.factories.iter().map(NodeFactory::name)
-    }
-
-    /// The names of the protocols whose nodes run in another process.
-    pub fn libraries(&self) -> impl Iterator<Item = &'static str> + '_ {
-        self.factories.iter().filter(|factory| factory.command().is_some()).map(NodeFactory::name)
+    /// The names of all subjects of this kind, in registration order.
+    pub fn names(&self, kind: SubjectKind) -> impl Iterator<Item = &str> {
+        self.protocols.iter().filter(move |protocol| protocol.kind == kind).map(DeclaredProtocol::name)
     }
 
     /// Looks up a protocol.
@@ -85,20 +80,16 @@ impl Registry {
     /// # Errors
     /// Fails if the protocol is unknown or the name refers to a program recipe.
     pub fn named(&self, protocol: &str) -> Result<&NodeFactory, Error> {
-        let found = self.protocols.find(protocol)?;
-        // `find` also accepts recipes, which have no factory.
-        self.factories.iter().find(|factory| factory.name() == found.name).ok_or_else(|| {
-            Error::input(format!("`{protocol}` is a program recipe, not a protocol"))
-                .hint("recipes contain shell commands, so pass one that you trust to `--program`")
-        })
+        let factory = self.factories.get(self.protocols.find(protocol)?.name());
+        factory.ok_or_else(|| Error::input(format!("`{protocol}` is a program recipe, not a protocol")))
     }
 
     /// Returns the nodes with a special role: the protocol's server, if any, and the seeds.
-    pub fn special_nodes(&self, scenario: &Scenario) -> Vec<SpecialNodes> {
-        let factory = self.named(&scenario.protocol).ok();
+    pub fn special_nodes(&self, case: &Case) -> Vec<SpecialNodes> {
+        let factory = self.named(&case.protocol).ok();
         let role = factory.and_then(|factory| factory.spec.first_node_role());
         let first = role.map(|name| SpecialNodes { name, nodes: vec![NodeId(0)], are_seeds: false });
-        let seeds = scenario.plan.seeds.clone();
+        let seeds = case.plan().seeds.clone();
         let name = if seeds.len() == 1 { "the seed node" } else { "the seed nodes" };
         first.into_iter().chain([SpecialNodes { name, nodes: seeds, are_seeds: true }]).collect()
     }

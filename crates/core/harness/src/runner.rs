@@ -6,12 +6,12 @@ mod send_ahead;
 
 use std::{collections::VecDeque, time::Duration};
 
-use rumormill_protocol::{Dot, Error, NodeId, NodeKind, NodeSet, Time};
+use rumormill_protocol::{Dot, Error, NodeId, NodeSet, Observations, Time};
 use rumormill_recorder::{
     Ending, InitialState, LAG_WARNING_US, Recorder, RunOutcome, SNAPSHOT_INTERVALS, TimedSnapshot,
 };
 use rumormill_results::{MachineUsage, Phase, Run};
-use rumormill_scenario::Scenario;
+use rumormill_scenario::Case;
 
 use crate::{
     Action, Cluster, DeliveryBatch, MeasurementSchedule, Progress, StateReport, TimedEvent, UsageMeter,
@@ -64,26 +64,24 @@ impl<'a> BootedCluster<'a> {
     /// Fails if the cluster cannot continue. An interruption is not an error, but leaves the next
     /// result empty.
     pub fn boot(
-        scenario: &'a Scenario,
+        case: &'a Case,
         cluster: &'a mut dyn Cluster,
         progress: &'a mut dyn Progress,
     ) -> Result<Self, Error> {
-        let mut ticker =
-            Ticker::new(progress, cluster.now(), scenario, cluster.capabilities().is_real_time());
+        let mut ticker = Ticker::new(progress, cluster.now(), case, case.mode().is_real_time());
         ticker.is_remote = cluster.remote().is_some();
 
         let mut formed = StableCluster::default();
-        let is_interrupted =
-            ending_of(formed.form_cluster(scenario, cluster, &mut ticker))? == Ending::CutOff;
+        let is_interrupted = ending_of(formed.form_cluster(case, cluster, &mut ticker))? == Ending::CutOff;
 
-        let nodes = (0..scenario.total_nodes() as u32).map(NodeId);
+        let nodes = (0..case.total_nodes() as u32).map(NodeId);
         let state = InitialState {
             at: cluster.now(),
             nodes: cluster.nodes(),
-            capabilities: cluster.capabilities(),
-            initial_versions: nodes.map(|writer| initial_version(scenario, writer)).collect(),
-            initial_keys: initial_keys(scenario),
-            preloaded_keys: preload::keys(scenario),
+            reports: cluster.reports(case.subject().reports),
+            initial_versions: nodes.map(|writer| initial_version(case, writer)).collect(),
+            initial_keys: initial_keys(case),
+            preloaded_keys: preload::keys(case),
             ..InitialState::default()
         };
 
@@ -92,7 +90,7 @@ impl<'a> BootedCluster<'a> {
             ticker,
             formed,
             state,
-            values: WrittenValues::new(scenario),
+            values: WrittenValues::new(case),
             is_interrupted,
             has_recovered: true,
             warm_up_at: Time::ZERO,
@@ -104,12 +102,12 @@ impl<'a> BootedCluster<'a> {
     ///
     /// # Errors
     /// If the cluster cannot continue.
-    pub fn measure(&mut self, scenario: &Scenario) -> Result<Run, Error> {
+    pub fn measure(&mut self, case: &Case) -> Result<Run, Error> {
         let is_booted = !self.is_interrupted;
         let mut may_repeat = true;
         let (mut runner, ending) = loop {
-            let recorder = self.begin_recording(scenario)?;
-            let mut runner = self.runner(scenario, recorder);
+            let recorder = self.begin_recording(case)?;
+            let mut runner = self.runner(case, recorder);
             let warm_up = if is_booted { runner.warm_up(may_repeat) } else { Err(Abort::Interrupted) };
             let ending = match warm_up {
                 Ok(WarmUp::Done) => runner.measure_and_inspect()?,
@@ -132,19 +130,19 @@ impl<'a> BootedCluster<'a> {
         self.state = state;
         self.has_recovered = has_recovered;
         self.is_interrupted = ending != Ending::Finished || run.has_lost_host();
-        self.values.report(scenario, &mut run);
+        self.values.report(case, &mut run);
         Ok(run)
     }
 
     /// Fixes the start of the warm-up, and returns a recorder that knows what happened before.
-    fn begin_recording<'run>(&mut self, scenario: &'run Scenario) -> Result<Recorder<'run>, Error> {
+    fn begin_recording<'run>(&mut self, case: &'run Case) -> Result<Recorder<'run>, Error> {
         // Querying a remote cluster takes time, so do it before fixing the schedule.
-        let surviving_writes = self.surviving_initial_writes(scenario)?;
+        let surviving_writes = self.surviving_initial_writes(case)?;
         self.cluster.await_connections();
         self.state.at = self.cluster.earliest_action();
-        self.ticker.plan(scenario, self.state.at);
+        self.ticker.plan(case, self.state.at);
 
-        let mut recorder = Recorder::new(scenario, &self.state);
+        let mut recorder = Recorder::new(case, &self.state);
         // Tell the recorder each node's leader and last initial write.
         for event in std::mem::take(&mut self.formed.events) {
             recorder.record_event(event);
@@ -158,11 +156,11 @@ impl<'a> BootedCluster<'a> {
     }
 
     /// Begins a measurement whose warm-up starts at `self.state.at`.
-    fn runner<'run>(&'run mut self, scenario: &'run Scenario, recorder: Recorder<'run>) -> Runner<'run, 'a> {
+    fn runner<'run>(&'run mut self, case: &'run Case, recorder: Recorder<'run>) -> Runner<'run, 'a> {
         Runner {
-            scenario,
-            dispatcher: Dispatcher::new(scenario, self.cluster.contacts(), self.state.at, &recorder),
-            measurement_schedule: measurement_schedule(scenario, self.state.at),
+            case,
+            dispatcher: Dispatcher::new(case, self.cluster.contacts(), self.state.at, &recorder),
+            measurement_schedule: measurement_schedule(case, self.state.at),
             cluster: self.cluster,
             ticker: &mut self.ticker,
             values: &mut self.values,
@@ -179,11 +177,11 @@ impl<'a> BootedCluster<'a> {
     /// else by all nodes.
     ///
     /// These writes must survive the restart. We have to query the nodes because boot events aren't recorded.
-    fn surviving_initial_writes(&mut self, scenario: &Scenario) -> Result<Vec<Dot>, Error> {
-        let stopped: NodeSet = scenario.plan.stopped_nodes().collect();
-        let restarts = scenario.plan.faults.iter().filter(|fault| fault.restarts());
+    fn surviving_initial_writes(&mut self, case: &Case) -> Result<Vec<Dot>, Error> {
+        let stopped: NodeSet = case.plan().stopped_nodes().collect();
+        let restarts = case.plan().faults.iter().filter(|fault| fault.restarts());
         let mut writers: Vec<_> = restarts.flat_map(|fault| fault.nodes.iter().copied()).collect();
-        writers.retain(|&writer| scenario.owner_index(writer).is_some());
+        writers.retain(|&writer| case.owner_index(writer).is_some());
         writers.sort_unstable();
         writers.dedup();
 
@@ -203,13 +201,13 @@ impl<'a> BootedCluster<'a> {
 }
 
 /// Lays out a measurement whose warm-up begins at `start`.
-fn measurement_schedule(scenario: &Scenario, start: Time) -> MeasurementSchedule {
-    let phases = &scenario.phases;
+fn measurement_schedule(case: &Case, start: Time) -> MeasurementSchedule {
+    let phases = &case.phases;
     let begin = start + phases.warm_up;
     let part_ends = (1..=SNAPSHOT_INTERVALS as u32)
         .map(|part| begin + phases.measure * part / SNAPSHOT_INTERVALS as u32)
         .collect();
-    MeasurementSchedule { start, measured: begin..begin + phases.measure, part_ends, ip: scenario.network.ip }
+    MeasurementSchedule { start, measured: begin..begin + phases.measure, part_ends, ip: case.network.ip }
 }
 
 /// Separates interruptions from real errors.
@@ -223,7 +221,7 @@ fn ending_of(ended: Result<(), Abort>) -> Result<Ending, Error> {
 
 /// The state of one measurement, starting with its warm-up.
 struct Runner<'run, 'a> {
-    scenario: &'run Scenario,
+    case: &'run Case,
     cluster: &'run mut dyn Cluster,
     ticker: &'run mut Ticker<'a>,
     values: &'run mut WrittenValues<'a>,
@@ -256,7 +254,7 @@ impl Runner<'_, '_> {
     /// possible for a remote cluster, whose agents already have their schedule, or for a trace. A preload
     /// has already made the first writes.
     fn warm_up(&mut self, may_repeat: bool) -> Result<WarmUp, Abort> {
-        let phases = &self.scenario.phases;
+        let phases = &self.case.phases;
         if let Some(remote) = self.cluster.remote() {
             remote.schedule_queries(&self.measurement_schedule);
             self.send_ahead_until_reported(self.measurement_schedule.start)?;
@@ -266,11 +264,11 @@ impl Runner<'_, '_> {
         self.ticker.begin(Phase::WarmUp, start, Some(phases.warm_up));
 
         let can_repeat = may_repeat
-            && self.cluster.capabilities().is_real_time()
+            && self.case.mode().is_real_time()
             && self.cluster.remote().is_none()
-            && self.scenario.workload.writes_per_second > 0.0
-            && self.scenario.traced_workload().is_none()
-            && !self.scenario.node.is_external_store()
+            && self.case.workload.writes_per_second > 0.0
+            && self.case.traced_workload().is_none()
+            && !self.case.subject().is_external_store()
             && phases.fault_lead_time.is_zero();
         if !can_repeat {
             return self.advance(start + phases.warm_up).map(|()| WarmUp::Done);
@@ -314,7 +312,7 @@ impl Runner<'_, '_> {
 
     /// Runs the cool-down, which begins at the end of the measured phase.
     fn cool_down(&mut self) -> Result<(), Abort> {
-        let duration = self.scenario.phases.cool_down;
+        let duration = self.case.phases.cool_down;
         let start = self.measurement_schedule.measured.end;
         self.ticker.begin(Phase::CoolDown, start, Some(duration));
         self.wait_until_settled(start + duration)?;
@@ -330,7 +328,7 @@ impl Runner<'_, '_> {
     /// Runs the measured phase, with a snapshot after each part.
     fn measure(&mut self) -> Result<(), Abort> {
         let start = self.measurement_schedule.measured.start;
-        self.ticker.begin(Phase::Measure, start, Some(self.scenario.phases.measure));
+        self.ticker.begin(Phase::Measure, start, Some(self.case.phases.measure));
         let snapshot = self.take_snapshot()?;
         self.recorder.begin_measured_phase(snapshot);
         self.begin_usage();
@@ -341,7 +339,7 @@ impl Runner<'_, '_> {
                 self.recorder.next_bandwidth_sample_at().filter(|&end| end <= part_end)
             {
                 self.advance(second_end)?;
-                self.recorder.sample_bandwidth(&self.cluster.sent_wire_bytes(self.scenario.network.ip)?);
+                self.recorder.sample_bandwidth(&self.cluster.sent_wire_bytes(self.case.network.ip)?);
             }
 
             self.advance(part_end)?;
@@ -389,7 +387,7 @@ impl Runner<'_, '_> {
                     RecorderNote::Transition(transition) => {
                         self.record_events();
                         let now = self.cluster.now();
-                        transition.record(now, self.scenario, &mut self.recorder, self.ticker);
+                        transition.record(now, self.case, &mut self.recorder, self.ticker);
                         self.watch_packets();
                         self.act_on_all(now, actions)?;
                     }
@@ -437,7 +435,7 @@ impl Runner<'_, '_> {
     /// Whether all live nodes have the right member count and know the latest generation of restarted nodes.
     /// After joins and restarts, events alone can't establish this.
     fn check_agreement(&mut self) -> Result<bool, Error> {
-        if self.cluster.capabilities().has_partial_views(self.scenario) {
+        if !self.reports().contains(Observations::VIEWS) {
             return Ok(true);
         }
 
@@ -490,7 +488,7 @@ impl Runner<'_, '_> {
         for (at, transition) in self.sent_transitions.drain(..count) {
             let earlier = events.extract_if(.., |event| event.at < at).collect();
             self.recorder.record_events(earlier, DeliveryBatch::take_before(&mut batches, at));
-            transition.record(at, self.scenario, &mut self.recorder, self.ticker);
+            transition.record(at, self.case, &mut self.recorder, self.ticker);
         }
         self.recorder.record_events(events, batches);
 
@@ -501,8 +499,8 @@ impl Runner<'_, '_> {
     /// Takes the cluster's events. If the nodes run in this process, batches their deliveries as agents do.
     fn drain_events(&mut self) -> (Vec<TimedEvent>, Vec<DeliveryBatch>) {
         let mut events = Vec::new();
-        let is_in_process = self.scenario.node.kind == NodeKind::Protocol && self.cluster.remote().is_none();
-        if !is_in_process || !DeliveryBatch::is_allowed(self.scenario) {
+        let is_in_process = !self.case.subject().is_external() && self.cluster.remote().is_none();
+        if !is_in_process || !DeliveryBatch::is_allowed(self.case) {
             let batches = self.cluster.drain(&mut |event| events.push(event));
             return (events, batches);
         }
@@ -514,6 +512,10 @@ impl Runner<'_, '_> {
             }
         });
         (events, batcher.finish())
+    }
+
+    fn reports(&self) -> Observations {
+        self.cluster.reports(self.case.subject().reports)
     }
 
     fn watch_packets(&self) {
@@ -535,7 +537,7 @@ impl Runner<'_, '_> {
             ending,
             snapshot: self.take_snapshot()?,
             fleet: self.cluster.fleet(),
-            capabilities: self.cluster.capabilities(),
+            reports: self.reports(),
             usage: self.machine_usage,
             timeline: self.ticker.take_timeline(),
         })
@@ -544,14 +546,14 @@ impl Runner<'_, '_> {
     fn begin_usage(&mut self) {
         self.cluster.begin_usage();
         // Except in real time, other runs may share this process. The cluster adds its own threads.
-        let is_real_time = self.cluster.capabilities().is_real_time();
+        let is_real_time = self.case.mode().is_real_time();
         self.usage_meter = Some(if is_real_time { UsageMeter::start() } else { UsageMeter::for_thread() });
     }
 
     fn end_usage(&mut self) {
         if let Some(meter) = self.usage_meter.take() {
             self.machine_usage = self.cluster.end_usage(meter.stop());
-            if !self.cluster.capabilities().is_real_time() {
+            if !self.case.mode().is_real_time() {
                 self.machine_usage.cpu_quota = None;
             }
         }
@@ -561,7 +563,7 @@ impl Runner<'_, '_> {
     fn inspect_members(&mut self) -> Result<(), Abort> {
         let nodes = self.cluster.nodes();
         let now = self.cluster.now();
-        let members = if self.cluster.capabilities().has_partial_views(self.scenario) {
+        let members = if !self.reports().contains(Observations::VIEWS) {
             Vec::new()
         } else if nodes <= ALL_PAIRS_NODES {
             (0..nodes as u32).map(NodeId).collect()

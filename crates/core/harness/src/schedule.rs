@@ -6,7 +6,7 @@ use std::{
 };
 
 use rumormill_protocol::{Key, NodeId, Time, Value};
-use rumormill_scenario::{FaultKind, FaultPlan, PlannedFault, Scenario};
+use rumormill_scenario::{Case, FaultKind, FaultPlan, PlannedFault};
 
 use crate::workload::{self, StepGenerator, Writers, WrittenValues};
 
@@ -48,11 +48,11 @@ pub(crate) enum ScheduledStep {
 
 impl Schedule {
     /// Creates the schedule of a scenario whose warm-up begins at `start`.
-    pub(crate) fn new(scenario: &Scenario, plan: &FaultPlan, start: Time) -> Self {
-        let measured = start + scenario.phases.warm_up;
-        let fault_lead_time = scenario.phases.fault_lead_time;
+    pub(crate) fn new(case: &Case, plan: &FaultPlan, start: Time) -> Self {
+        let measured = start + case.phases.warm_up;
+        let fault_lead_time = case.phases.fault_lead_time;
         // The origin of `PlannedFault::at`.
-        let faults_from = start + (scenario.phases.warm_up - fault_lead_time);
+        let faults_from = start + (case.phases.warm_up - fault_lead_time);
         let mut events = Vec::new();
         let mut down = BTreeMap::<_, Vec<_>>::new();
 
@@ -89,12 +89,8 @@ impl Schedule {
         }
         events.sort_by_key(|(at, _)| *at);
 
-        let writers = Writers::new(scenario, down);
-        Self {
-            events: events.into(),
-            generators: workload::from_scenario(scenario, start, &writers),
-            writers,
-        }
+        let writers = Writers::new(case, down);
+        Self { events: events.into(), generators: workload::from_case(case, start, &writers), writers }
     }
 
     /// The time of the next action.
@@ -140,7 +136,7 @@ mod tests {
 
     use rumormill_scenario::{FaultSettings, FixedWrites};
 
-    fn scenario() -> Scenario {
+    fn scenario() -> Case {
         let mut builder = crate::testing::builder();
         for setting in [
             "cluster.nodes=4",
@@ -154,14 +150,14 @@ mod tests {
         builder.finish().expect("a valid scenario")
     }
 
-    fn steps_of(scenario: &Scenario, plan: &FaultPlan, start: Time) -> Vec<(Time, ScheduledStep)> {
+    fn steps_of(scenario: &Case, plan: &FaultPlan, start: Time) -> Vec<(Time, ScheduledStep)> {
         let mut schedule = Schedule::new(scenario, plan, start);
         let mut values = WrittenValues::new(scenario);
         std::iter::from_fn(|| schedule.pop(Time(u64::MAX), &mut values)).collect()
     }
 
     fn steps(start: Time) -> Vec<(Time, ScheduledStep)> {
-        steps_of(&scenario(), &scenario().plan, start)
+        steps_of(&scenario(), scenario().plan(), start)
     }
 
     #[test]
@@ -188,7 +184,7 @@ mod tests {
     }
 
     /// The writes of the measured phase, with their times since its start.
-    fn measured_writes(scenario: &Scenario) -> Vec<(Duration, ScheduledStep)> {
+    fn measured_writes(scenario: &Case) -> Vec<(Duration, ScheduledStep)> {
         let begin = Time::ZERO + scenario.phases.warm_up;
         let all = steps_of(scenario, &FaultPlan::default(), Time::ZERO).into_iter();
         all.filter(|(at, _)| *at >= begin).map(|(at, step)| (at - begin, step)).collect()
@@ -198,12 +194,20 @@ mod tests {
     fn seed_changes_write_times_but_not_their_count() {
         for (per_second, measure_ms, expected) in [(10.0, 10_000, 100), (0.1, 30_000, 3), (7.3, 2_500, 18)] {
             let mut scenario = scenario();
-            scenario.workload.writes_per_second = per_second;
-            scenario.phases.measure = Duration::from_millis(measure_ms);
+            scenario = scenario
+                .derive(|settings| {
+                    settings.workload.writes_per_second = per_second;
+                    settings.phases.measure = Duration::from_millis(measure_ms);
+                })
+                .expect("valid settings");
 
             let mut first_times = BTreeSet::new();
             for seed in 1..=10 {
-                scenario.run.seed = seed;
+                scenario = scenario
+                    .derive(|settings| {
+                        settings.run.seed = seed;
+                    })
+                    .expect("valid settings");
                 let writes = measured_writes(&scenario);
                 assert_eq!(writes.len(), expected);
                 assert!(writes.iter().all(|(at, _)| *at < scenario.phases.measure));
@@ -216,7 +220,11 @@ mod tests {
     #[test]
     fn a_longer_warm_up_does_not_change_the_measured_writes() {
         let mut longer = scenario();
-        longer.phases.warm_up = Duration::from_secs(17);
+        longer = longer
+            .derive(|settings| {
+                settings.phases.warm_up = Duration::from_secs(17);
+            })
+            .expect("valid settings");
         assert_eq!(measured_writes(&longer), measured_writes(&scenario()));
     }
 
@@ -263,7 +271,7 @@ mod tests {
             let start = Time::ZERO + scenario.phases.warm_up + Duration::from_secs(5);
             let mut early = BTreeSet::new();
             let mut late = BTreeSet::new();
-            for (at, step) in steps_of(&scenario, &scenario.plan, Time::ZERO) {
+            for (at, step) in steps_of(&scenario, &scenario.plan(), Time::ZERO) {
                 if let ScheduledStep::Write { writer, .. } = step {
                     let seen = if at < start { &mut early } else { &mut late };
                     seen.insert(writer);
@@ -283,9 +291,13 @@ mod tests {
             let mut scenario = scenario();
             let at = Duration::from_secs(30);
             let blobs = FixedWrites { at, node, writer: None, count: 12, bytes: Some(700) };
-            scenario.writes = vec![blobs.clone(), FixedWrites { count: 1, bytes: None, ..blobs }];
+            scenario = scenario
+                .derive(|settings| {
+                    settings.writes = vec![blobs.clone(), FixedWrites { count: 1, bytes: None, ..blobs }];
+                })
+                .expect("valid settings");
 
-            let all = steps_of(&scenario, &scenario.plan, Time::ZERO);
+            let all = steps_of(&scenario, &scenario.plan(), Time::ZERO);
             let fixed = Time::ZERO + Duration::from_secs(35);
             let index = all.iter().position(|(at, _)| *at == fixed).expect("the writes come at their time");
             assert_eq!(all[..index], baseline[..index]);
@@ -357,7 +369,7 @@ mod tests {
     #[test]
     fn steps_are_not_popped_before_they_are_due() {
         let scenario = scenario();
-        let mut schedule = Schedule::new(&scenario, &scenario.plan, Time::ZERO);
+        let mut schedule = Schedule::new(&scenario, &scenario.plan(), Time::ZERO);
         let mut values = WrittenValues::new(&scenario);
         let first = schedule.next_at().expect("there are writes");
         assert_eq!(schedule.pop(Time(first.0 - 1), &mut values), None);

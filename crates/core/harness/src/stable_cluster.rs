@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use rumormill_protocol::{Event, NodeId};
 use rumormill_recorder::BootResult;
 use rumormill_results::Phase;
-use rumormill_scenario::Scenario;
+use rumormill_scenario::Case;
 
 use crate::{
     Cluster, TimedEvent, boot::boot, preload::preload, progress::Ticker, steady::wait_until_steady,
@@ -24,11 +24,11 @@ impl StableCluster {
     /// Boots the cluster, and waits for steady traffic.
     pub(crate) fn form_cluster(
         &mut self,
-        scenario: &Scenario,
+        case: &Case,
         cluster: &mut dyn Cluster,
         ticker: &mut Ticker<'_>,
     ) -> Result<(), Abort> {
-        let newcomers = scenario.cluster.nodes.min(cluster.nodes())..cluster.nodes();
+        let newcomers = case.cluster.nodes.min(cluster.nodes())..cluster.nodes();
         ticker.set_presence(newcomers.map(|number| NodeId(number as u32)), false);
 
         let mut leaders = BTreeMap::new();
@@ -43,10 +43,10 @@ impl StableCluster {
             };
         };
 
-        boot(scenario, cluster, ticker, &mut self.boot, &mut record)?;
+        boot(case, cluster, ticker, &mut self.boot, &mut record)?;
         ticker.begin(Phase::Settle, cluster.now(), None);
-        self.boot.preload_problem = preload(scenario, cluster, ticker, &mut record)?;
-        self.boot.unsteady_change = wait_until_steady(scenario, cluster, ticker, &mut record)?;
+        self.boot.preload_problem = preload(case, cluster, ticker, &mut record)?;
+        self.boot.unsteady_change = wait_until_steady(case, cluster, ticker, &mut record)?;
         self.events =
             leaders.into_values().chain(initial.into_values()).chain(corrupted.into_values()).collect();
         Ok(())

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use rumormill_protocol::MessageCategory;
-use rumormill_scenario::Scenario;
+use rumormill_scenario::Case;
 
 use crate::{Cluster, TimedEvent, progress::Ticker, stop::Abort};
 
@@ -24,21 +24,21 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Waits for steady traffic. If it never gets there, returns the relative change between the last two windows.
 pub(crate) fn wait_until_steady(
-    scenario: &Scenario,
+    case: &Case,
     cluster: &mut dyn Cluster,
     ticker: &mut Ticker<'_>,
 
     record: &mut dyn FnMut(TimedEvent),
 ) -> Result<Option<f64>, Abort> {
-    let window = WINDOW_MIN.max(2 * scenario.node.capabilities.period);
+    let window = WINDOW_MIN.max(2 * case.subject().period);
     let tiny = (cluster.nodes() * TINY_BYTES_PER_NODE) as u64;
-    let mut sent = sent_bytes(scenario, cluster)?;
+    let mut sent = sent_bytes(case, cluster)?;
     let mut last = None;
     let mut change = 0.0;
 
     for _ in 0..WINDOWS_MAX {
         let elapsed = run_idle(cluster, ticker, window, record)?;
-        let total = sent_bytes(scenario, cluster)?;
+        let total = sent_bytes(case, cluster)?;
         let window_bytes = (total.saturating_sub(sent) as f64 * window.div_duration_f64(elapsed)) as u64;
         sent = total;
 
@@ -87,12 +87,12 @@ pub(crate) fn run_idle(
 }
 
 /// The traffic that should level off. Full syncs are too rare for that, so then we count the other messages.
-fn sent_bytes(scenario: &Scenario, cluster: &mut dyn Cluster) -> Result<u64, Abort> {
+fn sent_bytes(case: &Case, cluster: &mut dyn Cluster) -> Result<u64, Abort> {
     let sent = cluster.sample_progress()?.sent;
-    if scenario.node.capabilities.has_full_syncs {
+    if case.subject().full_sync_interval.is_some() {
         return Ok(sent.compressed.iter().sum::<u64>() - sent.compressed[MessageCategory::FullState.index()]);
     }
-    Ok(sent.wire_bytes(scenario.network.ip))
+    Ok(sent.wire_bytes(case.network.ip))
 }
 
 /// The difference between two windows, as a fraction of the larger.

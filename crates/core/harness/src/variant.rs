@@ -2,31 +2,26 @@
 
 use std::{slice, sync::Arc, time::Duration};
 
-use rumormill_protocol::{Error, NodeKind, UnreportedData};
+use rumormill_protocol::{Error, Observations};
 use rumormill_results::{Environment, Labels, Point, Problem, Run};
-use rumormill_scenario::{Scenario, changed_settings, unused_keys};
+use rumormill_scenario::{Case, Mode, Phases, changed_settings, unused_keys};
 
 use crate::{
-    Backend, BootedCluster, Cluster, NodeFactory, Progress, Registry, ResourceNeeds,
-    comparison::{self, unsupported_trace},
-    machine::environment,
-    preload,
-    workload::dictionary,
+    Backend, BootedCluster, Cluster, NodeFactory, Progress, Registry, ResourceNeeds, comparison,
+    machine::environment, preload, workload::dictionary,
 };
 
 /// One configuration to measure: a protocol, its settings and the backend that runs it.
 #[derive(Clone)]
 pub struct Variant {
     /// The variant's label in results.
-    pub name: &'static str,
+    pub name: String,
     /// The values of the swept keys.
     pub point: Point,
-    /// The protocol's name in results.
-    pub protocol: &'static str,
     /// Creates the nodes, or `None` for external programs.
     pub factory: Option<NodeFactory>,
     /// The scenario, with this variant's settings applied.
-    pub scenario: Scenario,
+    pub case: Case,
     /// The backend that runs the nodes.
     pub backend: Arc<dyn Backend>,
     /// Problems known in advance, which are added to the verdict.
@@ -35,31 +30,11 @@ pub struct Variant {
 
 impl Variant {
     /// Creates a variant, named after its sync strategy if it has one and otherwise after its protocol.
-    pub fn new(mut scenario: Scenario, factory: &NodeFactory, backend: Arc<dyn Backend>) -> Self {
-        // Resolve `auto` once, so that saved runs, load steps and replays all keep the same choice.
-        if backend.fidelity().is_some() {
-            scenario.run.fidelity = factory.fidelity(&scenario);
-        }
-
-        let name = scenario.node.capabilities.sync.map_or(factory.name(), |sync| sync.strategy);
-        Self {
-            name,
-            factory: Some(factory.clone()),
-            ..Self::without_factory(scenario, factory.name(), backend)
-        }
-    }
-
-    /// Creates a variant whose backend supplies its own nodes, such as external programs.
-    pub fn without_factory(scenario: Scenario, protocol: &'static str, backend: Arc<dyn Backend>) -> Self {
-        Self {
-            name: protocol,
-            point: Point::default(),
-            protocol,
-            factory: None,
-            scenario,
-            backend,
-            warnings: Vec::new(),
-        }
+    pub fn new(case: Case, factory: Option<&NodeFactory>, backend: Arc<dyn Backend>) -> Self {
+        let subject = case.subject();
+        let name = subject.sync.map_or(subject.name.as_str(), |sync| sync.strategy).to_owned();
+        let warnings = short_warm_up(&case).into_iter().chain(rare_full_syncs(&case)).collect();
+        Self { name, point: Point::default(), factory: factory.cloned(), case, backend, warnings }
     }
 
     /// Checks that this machine can run the variant, without starting it.
@@ -76,7 +51,7 @@ impl Variant {
     /// # Errors
     /// Fails if the new seed makes more nodes leave than the cluster has.
     pub fn repetition(&self, number: u64) -> Result<Self, Error> {
-        Ok(Self { scenario: self.scenario.repetition(number)?, ..self.clone() })
+        Ok(Self { case: self.case.repetition(number)?, ..self.clone() })
     }
 
     /// Those of `all` that run at the same sweep point, including this one.
@@ -98,7 +73,7 @@ impl Variant {
 
     /// Whether the nodes are external programs launched from a recipe.
     pub fn has_programs(&self) -> bool {
-        self.scenario.node.kind == NodeKind::Program
+        self.case.mode() == Mode::Programs
     }
 
     /// Returns the node factory, for backends that need one.
@@ -124,8 +99,8 @@ impl Variant {
     /// Keys that the user set but that do not affect this variant.
     pub fn unused_settings(&self, registry: &Registry) -> Vec<String> {
         match &self.factory {
-            Some(factory) => factory.unused_settings(&self.scenario, registry.protocols()),
-            None => unused_keys(&self.scenario, registry.protocols(), |_, _| false),
+            Some(factory) => factory.unused_settings(&self.case, registry.protocols()),
+            None => unused_keys(&self.case, registry.protocols(), |_, _| false),
         }
     }
 
@@ -150,11 +125,9 @@ impl Variant {
     ) -> Result<Run, Error> {
         let mut run = self.measure(progress)?;
 
-        // These apply to all runs together, so they stay out of a single run's scenario.
-        let scenario = Scenario { thresholds: Vec::new(), repetitions: None, ..self.scenario.clone() };
         let origin = &mut run.origin;
-        origin.scenario_toml = comparison::header(slice::from_ref(self)) + &scenario.to_toml();
-        origin.changed_settings = changed_settings(&scenario, registry.protocols());
+        origin.scenario_toml = comparison::header(slice::from_ref(self)) + &self.case.to_toml_of_run();
+        origin.changed_settings = changed_settings(&self.case, registry.protocols());
         origin.machine = Environment {
             socket_receive_buffer_bytes: origin.machine.socket_receive_buffer_bytes,
             socket_send_buffer_bytes: origin.machine.socket_send_buffer_bytes,
@@ -167,14 +140,14 @@ impl Variant {
 
     /// An upper bound on the time from the end of boot to shutdown.
     pub fn duration_max(&self) -> Duration {
-        let phases = &self.scenario.phases;
+        let phases = &self.case.phases;
 
-        let cool_down = phases.cool_down + self.scenario.drain_duration_max();
-        preload::duration_max(&self.scenario)
+        let cool_down = phases.cool_down + self.case.drain_duration_max();
+        preload::duration_max(&self.case)
             + phases.warm_up
             + phases.measure
             + cool_down
-            + self.scenario.crash_round_duration_max()
+            + self.case.crash_round_duration_max()
     }
 
     /// Boots and measures a cluster that a backend has started, then shuts it down, even on error.
@@ -188,32 +161,40 @@ impl Variant {
     }
 
     fn boot_and_measure(&self, cluster: &mut dyn Cluster, progress: &mut dyn Progress) -> Result<Run, Error> {
-        let capabilities = cluster.capabilities();
-        if capabilities.unreported.contains(&UnreportedData::Writes)
-            && self.scenario.traced_workload().is_some()
-        {
-            return Err(unsupported_trace(self.name, "writes"));
+        let transport = cluster.transport_setup();
+        let reports = cluster.reports(self.case.subject().reports);
+        if !reports.contains(Observations::WRITES) && self.case.traced_workload().is_some() {
+            return Err(self.case.unsupported_error("writes"));
         }
 
-        let mut booted = BootedCluster::boot(&self.scenario, cluster, progress)?;
-        let mut run = booted.measure(&self.scenario)?;
-        for problem in self.warnings.iter().cloned().chain(dictionary::problem(&self.scenario)) {
+        let mut booted = BootedCluster::boot(&self.case, cluster, progress)?;
+        let mut run = booted.measure(&self.case)?;
+        for problem in self.warnings.iter().cloned().chain(dictionary::problem(&self.case)) {
             run.verdict.add(problem);
         }
-        booted.measure_crashes(&self.scenario, &mut run)?;
+        booted.measure_crashes(&self.case, &mut run)?;
 
         run.labels = Labels {
-            scenario: self.scenario.name.clone(),
-            variant: self.name.to_owned(),
-            protocol: self.protocol.to_owned(),
+            scenario: self.case.name.clone(),
+            variant: self.name.clone(),
+            protocol: self.case.subject().name.clone(),
             point: self.point.clone(),
         };
-        run.conditions.backend = self.backend.name();
-        run.conditions.fidelity =
-            self.backend.fidelity().map(|_| self.scenario.run.fidelity.name().to_owned());
-        run.origin.machine.socket_receive_buffer_bytes = capabilities.socket_receive_buffer_bytes;
-        run.origin.machine.socket_send_buffer_bytes = capabilities.socket_send_buffer_bytes;
-        run.origin.machine.crypto_provider = capabilities.crypto_provider;
+        run.details.optimizations.splice(..0, transport.optimizations);
+        run.origin.machine.socket_receive_buffer_bytes = transport.socket_receive_buffer_bytes;
+        run.origin.machine.socket_send_buffer_bytes = transport.socket_send_buffer_bytes;
+        run.origin.machine.crypto_provider = transport.crypto_provider;
         Ok(run)
     }
+}
+
+fn short_warm_up(case: &Case) -> Option<Problem> {
+    let warm_up = case.phases.warm_up;
+    let needed = case.time_until_steady();
+    (Phases::AUTO_WARM_UP_MAX..needed).contains(&warm_up).then_some(Problem::ShortWarmUp { warm_up, needed })
+}
+
+fn rare_full_syncs(case: &Case) -> Option<Problem> {
+    let interval = case.subjects().filter_map(|subject| subject.full_sync_interval).max()?;
+    (case.phases.measure < interval).then_some(Problem::RareFullSyncs { interval })
 }

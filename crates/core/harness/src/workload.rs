@@ -1,6 +1,6 @@
 //! Workload generation.
 //!
-//! Each generator has its own module and random stream, and is registered in [`from_scenario`].
+//! Each generator has its own module and random stream, and is registered in [`from_case`].
 
 mod change;
 mod deletes;
@@ -18,7 +18,7 @@ mod values;
 mod writers;
 
 use rumormill_protocol::{RandomStream, Time};
-use rumormill_scenario::{Scenario, WriteStage};
+use rumormill_scenario::{Case, WriteStage};
 
 pub(crate) use self::{
     initial::{entries, initial_keys, initial_version, warm_entries},
@@ -38,34 +38,24 @@ pub(crate) trait StepGenerator {
 }
 
 /// Creates the generators for the warm-up and measured phase. Earlier generators win ties.
-pub(crate) fn from_scenario(
-    scenario: &Scenario,
-    start: Time,
-    writers: &Writers,
-) -> Vec<Box<dyn StepGenerator>> {
-    let measured = start + scenario.phases.warm_up;
-    let proposals = Box::new(proposals::Proposals::new(scenario, measured));
-    if let Some(trace) = scenario.traced_workload() {
-        return vec![proposals, Box::new(replay::Replay::new(scenario, trace, start))];
+pub(crate) fn from_case(case: &Case, start: Time, writers: &Writers) -> Vec<Box<dyn StepGenerator>> {
+    let measured = start + case.phases.warm_up;
+    let proposals = Box::new(proposals::Proposals::new(case, measured));
+    if let Some(trace) = case.traced_workload() {
+        return vec![proposals, Box::new(replay::Replay::new(case, trace, start))];
     }
 
-    let rate = scenario.workload.writes_per_second;
-    let warm_up = vec![WriteStage::constant(scenario.phases.warm_up, rate)];
-    let mut stages = scenario.stages.clone();
+    let rate = case.workload.writes_per_second;
+    let warm_up = vec![WriteStage::constant(case.phases.warm_up, rate)];
+    let mut stages = case.stages.clone();
     if stages.is_empty() {
-        stages.push(WriteStage::constant(scenario.phases.measure, rate));
+        stages.push(WriteStage::constant(case.phases.measure, rate));
     }
 
     vec![
         proposals,
-        Box::new(fixed_writes::FixedWriteGenerator::new(scenario, measured, writers)),
-        Box::new(random_writes::RandomWrites::new(scenario, start, warm_up, RandomStream::WarmUp, writers)),
-        Box::new(random_writes::RandomWrites::new(
-            scenario,
-            measured,
-            stages,
-            RandomStream::Workload,
-            writers,
-        )),
+        Box::new(fixed_writes::FixedWriteGenerator::new(case, measured, writers)),
+        Box::new(random_writes::RandomWrites::new(case, start, warm_up, RandomStream::WarmUp, writers)),
+        Box::new(random_writes::RandomWrites::new(case, measured, stages, RandomStream::Workload, writers)),
     ]
 }

@@ -3,8 +3,8 @@
 use std::{any::Any, marker::PhantomData, sync::Arc};
 
 use crate::{
-    ClusterShape, Configs, Declaration, Error, ExternalDeclaration, Footprint, MakeNode, PoolConfig,
-    ProtocolSpec, Transport, make_nodes,
+    ClusterShape, Configs, Declaration, Error, Footprint, MakeNode, PoolConfig, ProtocolSpec, Subject,
+    make_nodes,
 };
 
 /// Everything a protocol needs to configure a node.
@@ -22,14 +22,8 @@ pub struct NodeSetup {
 ///
 /// Implement it directly only for protocols that are defined at runtime.
 pub trait AnySpec: Send + Sync {
-    /// See [`ProtocolSpec::NAME`].
-    fn name(&self) -> &'static str;
-
-    /// The declaration of [`ProtocolSpec::Settings`].
+    /// The name and the [settings](ProtocolSpec::Settings).
     fn declaration(&self) -> Declaration;
-
-    /// See [`Protocol::TRANSPORT`](crate::Protocol::TRANSPORT).
-    fn transport(&self) -> Transport;
 
     /// See [`Protocol::FIRST_NODE_ROLE`](crate::Protocol::FIRST_NODE_ROLE).
     fn first_node_role(&self) -> Option<&'static str> {
@@ -39,11 +33,6 @@ pub trait AnySpec: Send + Sync {
     /// The command that starts the nodes, if they run out of process.
     fn command(&self) -> Option<&str> {
         None
-    }
-
-    /// What the [`command`](Self::command) declares about itself.
-    fn external_declaration(&self) -> ExternalDeclaration {
-        ExternalDeclaration::default()
     }
 
     /// See [`ProtocolSpec::limits`].
@@ -78,16 +67,11 @@ fn config<P: ProtocolSpec>(setup: &NodeSetup) -> P::Config {
 }
 
 impl<P: ProtocolSpec> AnySpec for Typed<P> {
-    fn name(&self) -> &'static str {
-        P::NAME
-    }
-
     fn declaration(&self) -> Declaration {
-        Declaration::new::<P::Settings>()
-    }
-
-    fn transport(&self) -> Transport {
-        P::TRANSPORT
+        Declaration::new::<P::Settings>(P::NAME, |subject| Subject {
+            transport: Some(P::TRANSPORT),
+            ..subject
+        })
     }
 
     fn first_node_role(&self) -> Option<&'static str> {

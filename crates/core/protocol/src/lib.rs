@@ -6,7 +6,6 @@
 
 mod any_node;
 mod any_spec;
-mod capabilities;
 mod category;
 mod command;
 mod configs;
@@ -17,7 +16,6 @@ mod footprint;
 mod id;
 mod ip;
 mod link_config;
-mod node_kind;
 mod node_set;
 mod output;
 mod parse;
@@ -28,18 +26,16 @@ mod serde_message;
 pub mod settings;
 mod spec;
 mod stored;
-mod sync;
+mod subject;
 pub mod text;
 mod time;
 mod unit;
 pub mod units;
-mod unreported;
 mod view;
 mod wire;
 
 pub use any_node::{AnyMessage, AnyNode, AnyProtocol, BoxedMessage, MakeNode, make_nodes};
 pub use any_spec::{AnySpec, NodeSetup, spec};
-pub use capabilities::{ProtocolCapabilities, SuspicionTimeout};
 pub use category::MessageCategory;
 pub use command::{
     Command, Contact, Entry, Key, MAX_KEY_BYTES, MAX_PROPOSAL_BYTES, MAX_VALUE_BYTES, SHARED_KEY_PREFIX,
@@ -53,7 +49,6 @@ pub use footprint::{Footprint, PacketRates};
 pub use id::{NodeId, WIRE_ID_BYTES, ZONES_MAX, mix, rank};
 pub use ip::{IpVersion, UnknownIpVersion};
 pub use link_config::{BACKLOG_BYTES, PoolConfig, idle_connections};
-pub use node_kind::{ExternalDeclaration, NodeKind, RECIPE_SUFFIX};
 pub use node_set::NodeSet;
 pub use output::{Channel, ConnectionEvent, Output, Transport};
 pub use parse::{
@@ -67,12 +62,11 @@ pub use rand::RngExt;
 pub use random::{Random, RandomStream, derive_seed, seeded_rng};
 pub use serde_message::{Identity, SerdeMessage};
 pub use settings::{Declaration, Preset, Settings};
-pub use spec::{ClusterShape, LIBRARY, ProtocolSpec};
+pub use spec::{ClusterShape, ProtocolSpec};
 pub use stored::{KeyExpiry, StoredState};
-pub use sync::SyncStrategyInfo;
+pub use subject::{Features, Observations, Subject, SubjectKind, SuspicionTimeout, SyncStrategyInfo, WarmUp};
 pub use time::Time;
 pub use unit::Unit;
-pub use unreported::UnreportedData;
 pub use view::{Counter, QueueStats, Status, View};
 pub use wire::{
     DecodeError, Length, MAX_MESSAGE_BYTES, MessageSizes, Reader, Sink, Wire, length, put_address, put_bytes,

@@ -6,7 +6,7 @@
 use std::{net::SocketAddr, sync::Arc};
 
 use crate::{
-    Command, ConnectionEvent, DecodeError, Error, NodeId, Output, Time, Transport, UnreportedData, View, Wire,
+    Command, ConnectionEvent, DecodeError, Error, NodeId, Observations, Output, Time, Transport, View, Wire,
 };
 
 /// A gossip protocol, written as a state machine with no I/O, clock or global randomness.
@@ -104,15 +104,8 @@ pub trait ExternalRuntime: Send + Sync {
     /// Returns the failure that stopped the nodes, if any.
     fn failure(&self) -> Option<Error>;
 
-    /// The kinds of data that the nodes do not report.
-    fn unreported(&self) -> Vec<UnreportedData>;
-
-    /// Whether the nodes report writes that disappear ([`Event::WriteLost`](crate::Event::WriteLost)).
-    fn reports_lost_writes(&self) -> bool;
-
-    /// Whether the values received so far came with checksums, so that a wrong one would have caused an
-    /// [`Event::Corrupted`](crate::Event::Corrupted).
-    fn reports_checksums(&self) -> bool;
+    /// What the nodes have declared or turned out to report.
+    fn reports(&self) -> Observations;
 }
 
 /// Why the nodes of an [`ExternalRuntime`] cannot continue.

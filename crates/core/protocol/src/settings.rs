@@ -30,17 +30,22 @@
 
 mod syntax;
 
-use std::{any::Any, sync::Arc};
+use std::{any::Any, collections::BTreeMap, fmt, sync::Arc};
 
 use schemars::{JsonSchema, Schema, generate::SchemaSettings};
 use serde::{Serialize, de::DeserializeOwned};
 pub use syntax::*;
 pub use toml::{Table, Value};
 
-use crate::{Error, ProtocolCapabilities};
+use crate::{Error, Subject};
 
 /// The schema keyword that [`cluster_wide`] sets.
 pub const CLUSTER_WIDE: &str = "x-cluster-wide";
+
+/// The key that `--sync` sets. Any subject may declare it, and its value then names the variant.
+pub const SYNC: &str = "sync";
+/// The key that `--interval` sets. Any subject may declare it, and a default measured phase then covers it.
+pub const SYNC_INTERVAL: &str = "sync_interval";
 
 /// A protocol's settings, together with their presets and cross-field validation.
 pub trait Settings: Serialize + DeserializeOwned + JsonSchema + Send + Sync + 'static {
@@ -61,7 +66,7 @@ pub trait Settings: Serialize + DeserializeOwned + JsonSchema + Send + Sync + 's
     }
 
     /// Describes how the protocol behaves with these settings.
-    fn capabilities(&self) -> ProtocolCapabilities;
+    fn subject(&self) -> Subject;
 }
 
 /// A named set of values, taken from a paper or an implementation.
@@ -75,18 +80,23 @@ pub struct Preset {
     pub values: &'static str,
 }
 
-/// A type-erased [`Settings`] implementation.
-#[derive(Clone, Copy, Debug)]
+/// Registers a subject: a type-erased [`Settings`] implementation, and what its type can't express.
+#[derive(Clone)]
 pub struct Declaration {
+    /// The value of `protocol` that selects it.
+    pub name: String,
     /// See [`Settings::PRESETS`].
     pub presets: &'static [Preset],
     /// See [`schema_of`].
     pub schema: fn() -> Schema,
     /// See [`round_trip`].
     pub round_trip: fn(Table) -> Option<Table>,
-    /// Combines the user's values with those of a preset. Each value must be valid on its own.
-    pub resolve: fn(explicit: &Table, preset: Table) -> Result<ResolvedSettings, Error>,
+    /// Further `[node]` keys, which are passed on as text, each with its default if that is known.
+    pub text_keys: BTreeMap<String, Option<String>>,
+    resolve: Arc<Resolve>,
 }
+
+type Resolve = dyn Fn(&Table, Table) -> Result<ResolvedSettings, Error> + Send + Sync;
 
 /// A complete, validated set of settings.
 #[derive(Clone, Debug)]
@@ -95,33 +105,53 @@ pub struct ResolvedSettings {
     pub typed: Arc<dyn Any + Send + Sync>,
     /// The same settings as TOML.
     pub values: Table,
-    /// See [`Settings::capabilities`].
-    pub capabilities: ProtocolCapabilities,
+    /// See [`Settings::subject`].
+    pub subject: Subject,
 }
 
 impl Declaration {
-    /// Returns the declaration for `S`.
-    pub const fn new<S: Settings>() -> Self {
+    /// Declares a subject with the settings `S`. `describe` completes [`Settings::subject`].
+    pub fn new<S: Settings>(
+        name: &str,
+        describe: impl Fn(Subject) -> Subject + Send + Sync + 'static,
+    ) -> Self {
+        let own_name = name.to_owned();
+        let resolve = move |explicit: &Table, mut values: Table| {
+            values.extend(explicit.clone());
+            let mut settings: S = values.try_into().expect("each setting is valid or has a default");
+            settings.adjust_defaults(|name| explicit.contains_key(name));
+            settings.check()?;
+
+            Ok(ResolvedSettings {
+                values: Table::try_from(&settings).expect("settings are a struct"),
+                subject: describe(Subject { name: own_name.clone(), ..settings.subject() }),
+                typed: Arc::new(settings),
+            })
+        };
+
         Self {
+            name: name.to_owned(),
             presets: S::PRESETS,
             schema: schema_of::<S>,
             round_trip: round_trip::<S>,
-            resolve: resolve::<S>,
+            text_keys: BTreeMap::new(),
+            resolve: Arc::new(resolve),
         }
+    }
+
+    /// Combines the user's values with those of a preset. Each value must be valid on its own.
+    ///
+    /// # Errors
+    /// See [`Settings::check`].
+    pub fn resolve(&self, explicit: &Table, preset: Table) -> Result<ResolvedSettings, Error> {
+        (self.resolve)(explicit, preset)
     }
 }
 
-fn resolve<S: Settings>(explicit: &Table, mut values: Table) -> Result<ResolvedSettings, Error> {
-    values.extend(explicit.clone());
-    let mut settings: S = values.try_into().expect("each setting is valid or has a default");
-    settings.adjust_defaults(|name| explicit.contains_key(name));
-    settings.check()?;
-
-    Ok(ResolvedSettings {
-        values: Table::try_from(&settings).expect("settings are a struct"),
-        capabilities: settings.capabilities(),
-        typed: Arc::new(settings),
-    })
+impl fmt::Debug for Declaration {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.name)
+    }
 }
 
 /// Returns `table` as `T` would write it, or `None` if `T` rejects it.

@@ -2,10 +2,6 @@
 
 use crate::{Error, Footprint, NodeId, PoolConfig, Protocol, Settings};
 
-/// The protocol name that `--library` registers for out-of-process nodes in virtual time. With several
-/// libraries, it is the common prefix of their names.
-pub const LIBRARY: &str = "library";
-
 /// Makes a [`Protocol`] available to every command and backend.
 ///
 /// Only [`NAME`](Self::NAME), [`Settings`](Self::Settings) and [`config`](Self::config) are required.
@@ -55,7 +51,7 @@ pub struct ClusterShape {
     /// Whether the workload includes consensus proposals.
     pub has_proposals: bool,
     /// Whether the nodes are simulated.
-    pub has_virtual_time: bool,
+    pub is_simulated: bool,
     /// Whether messages sent together may be bundled into one. This requires that messages are never encoded
     /// and that the network would deliver them all at the same instant.
     pub allows_bundles: bool,
@@ -80,7 +76,7 @@ impl ClusterShape {
     /// # Errors
     /// If the nodes are real.
     pub fn require_virtual_time(&self, protocol: &str) -> Result<(), Error> {
-        if self.has_virtual_time {
+        if self.is_simulated {
             return Ok(());
         }
         Err(Error::input(format!("{protocol} only runs in the simulator, not on `{}`", self.backend))

@@ -23,12 +23,12 @@ mod write_sample;
 mod zone_times;
 
 use rumormill_net::{Inspection, StateReport};
-use rumormill_protocol::{Dot, Event, NodeId, Status, Time};
+use rumormill_protocol::{Dot, Event, NodeId, Observations, Status, Time};
 use rumormill_results::{MachineUsage, Run};
-use rumormill_scenario::Scenario;
+use rumormill_scenario::Case;
 
 use crate::{
-    Capabilities, CounterSnapshot, ProgressSample,
+    CounterSnapshot, ProgressSample,
     traffic::Traffic,
     truth::{GroundTruth, Pair, WriteCoverage, WriteRequest},
 };
@@ -137,8 +137,8 @@ pub(crate) struct End<'a> {
     pub(crate) is_interrupted: bool,
     /// Whether the interruption also prevented the final inspection.
     pub(crate) is_cut_off: bool,
-    pub(crate) scenario: &'a Scenario,
-    pub(crate) capabilities: &'a Capabilities,
+    pub(crate) case: &'a Case,
+    pub(crate) reports: Observations,
     pub(crate) truth: &'a GroundTruth,
     /// The counters of the measured phase.
     pub(crate) traffic: &'a Traffic<'a>,

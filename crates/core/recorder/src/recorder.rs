@@ -24,12 +24,12 @@ use std::{
 use eviction::EvictionSchedule;
 use recent::RecentWrites;
 use rumormill_net::{PacketLog, write_hash};
-use rumormill_protocol::{Key, NodeId, NodeSet, Time};
-use rumormill_scenario::{FaultKind, MeasuredNodes, Scenario};
+use rumormill_protocol::{Key, NodeId, NodeSet, Observations, Time};
+use rumormill_scenario::{Case, FaultKind, MeasuredNodes, Mode};
 use suspects::Suspects;
 
 use crate::{
-    Capabilities, ProgressSample, TimedEvent, TimedSnapshot,
+    ProgressSample, TimedEvent, TimedSnapshot,
     collector::{Collector, Departure, DepartureKind, Observation, all::Collectors},
     traffic::Meter,
     truth::{ExpectedKeys, GroundTruth, Pair, WriteRequest, ZoneMap},
@@ -46,8 +46,8 @@ pub struct InitialState {
     pub at: Time,
     /// The number of all nodes, including those that join later.
     pub nodes: usize,
-    /// Which clock the backend uses, and what its nodes can report.
-    pub capabilities: Capabilities,
+    /// What the nodes report.
+    pub reports: Observations,
     /// The version of each node's last preloaded write, indexed by node ID. Initial writes are excluded from
     /// the metrics.
     pub initial_versions: Vec<u64>,
@@ -66,7 +66,7 @@ pub struct InitialState {
 /// recorded, and no later ones.
 #[derive(Debug)]
 pub struct Recorder<'a> {
-    scenario: &'a Scenario,
+    case: &'a Case,
     start: InitialState,
     truth: GroundTruth,
     collectors: Collectors,
@@ -84,46 +84,44 @@ pub struct Recorder<'a> {
 
 impl<'a> Recorder<'a> {
     /// Creates the recorder of a run of this scenario.
-    pub fn new(scenario: &'a Scenario, start: &InitialState) -> Self {
-        let initial_nodes = scenario.cluster.nodes.min(start.nodes);
-        let begin = start.at + scenario.phases.warm_up;
-        let measured = begin..begin + scenario.phases.measure;
-        let faults = scenario.plan.faults.clone();
+    pub fn new(case: &'a Case, start: &InitialState) -> Self {
+        let initial_nodes = case.cluster.nodes.min(start.nodes);
+        let begin = start.at + case.phases.warm_up;
+        let measured = begin..begin + case.phases.measure;
+        let faults = case.plan().faults.clone();
         let versions = start.initial_versions.clone();
         let mut truth =
             GroundTruth::new(initial_nodes, start.nodes - initial_nodes, measured, versions, faults);
 
         truth.generations.continue_after(&start.earlier_runs.changed_nodes);
-        truth.keys = ExpectedKeys::new(scenario, start);
-        truth.deliveries.round = scenario.round_duration();
-        truth.deliveries.has_poor_links = scenario.has_poor_links();
-        truth.zones = ZoneMap::from_scenario(scenario);
-        truth.writes.measures_latency_from_issue = start.capabilities.measures_latency_from_issue;
-        truth.writes.tracks_keys = scenario.node.is_external_store();
-        truth.writes.expects_new_nodes = !scenario.is_stable();
-        if scenario.workload.measured_nodes == MeasuredNodes::Healthy {
+        truth.keys = ExpectedKeys::new(case, start);
+        truth.deliveries.round = case.round_duration();
+        truth.deliveries.has_poor_links = case.has_poor_links();
+        truth.zones = ZoneMap::from_case(case);
+        // Spawning a program's write command isn't part of its latency.
+        truth.writes.measures_latency_from_issue = case.mode() == Mode::Programs;
+        truth.writes.tracks_keys = case.subject().is_external_store();
+        truth.writes.expects_new_nodes = !case.is_stable();
+        if case.workload.measured_nodes == MeasuredNodes::Healthy {
             truth.writes.ignored_nodes = truth.faults.all_targets();
         }
         // A probe that began during a fault can fail up to one protocol period later.
-        truth.faults.grace_period = scenario.node.capabilities.period;
-        truth.has_partial_views = start.capabilities.has_partial_views(scenario);
+        truth.faults.grace_period = case.subject().period;
+        truth.has_partial_views = !start.reports.contains(Observations::VIEWS);
 
-        let mut recorder = Self::with_truth(scenario, start.clone(), truth);
+        let mut recorder = Self::with_truth(case, start.clone(), truth);
         recorder.continue_after(&start.earlier_runs);
         recorder
     }
 
-    fn with_truth(scenario: &'a Scenario, start: InitialState, truth: GroundTruth) -> Self {
+    fn with_truth(case: &'a Case, start: InitialState, truth: GroundTruth) -> Self {
         Self {
-            scenario,
-            collectors: Collectors::new(scenario, &truth, start.preloaded_keys.clone()),
+            case,
+            collectors: Collectors::new(case, &truth, start.preloaded_keys.clone()),
             meter: None,
             scheduled_writes: 0,
             applied_writes: 0,
-            eviction_schedule: EvictionSchedule::new(
-                start.capabilities.is_real_time(),
-                truth.generations.nodes(),
-            ),
+            eviction_schedule: EvictionSchedule::new(case.mode().is_real_time(), truth.generations.nodes()),
             recent: RecentWrites::new(&truth),
             suspects: Suspects::default(),
             leader_events: BTreeMap::new(),
@@ -148,7 +146,7 @@ impl<'a> Recorder<'a> {
         }
 
         self.observe(snapshot.at, Observation::CountersSampled(&snapshot.snapshot));
-        self.meter = Some(Meter::new(self.scenario, &self.truth, snapshot, self.applied_writes));
+        self.meter = Some(Meter::new(self.case, &self.truth, snapshot, self.applied_writes));
     }
 
     /// When [`sample_bandwidth`](Self::sample_bandwidth) should next be called, if at all.
@@ -348,9 +346,7 @@ impl<'a> Recorder<'a> {
     fn record_leave(&mut self, node: NodeId, at: Time) {
         self.truth.keys.record_leave(node, at);
         // We don't know how long a library or program keeps a departed node's keys.
-        if self.scenario.node.capabilities.key_expiry.after_leave.is_some()
-            || self.scenario.node.is_external_store()
-        {
+        if self.case.subject().key_expiry.after_leave.is_some() || self.case.subject().is_external_store() {
             self.truth.writes.record_leave(node, at);
             self.truth.bootstrap.forget_writer(node);
             self.collectors.catch_up.expire(at, node);
@@ -358,7 +354,7 @@ impl<'a> Recorder<'a> {
     }
 
     fn record_node_up(&mut self, node: NodeId, at: Time) {
-        if self.scenario.node.capabilities.key_expiry.after_restart {
+        if self.case.subject().key_expiry.after_restart {
             self.collectors.catch_up.expire(at, node);
         }
 

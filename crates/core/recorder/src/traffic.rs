@@ -11,7 +11,7 @@ use std::time::Duration;
 use rumormill_net::TrafficCounters;
 use rumormill_protocol::{Counter, MessageCategory, NodeId};
 use rumormill_results::{ConvergenceWindow, FleetResult, Histogram, NodeTraffic, TransportCounts};
-use rumormill_scenario::{FaultKind, Scenario};
+use rumormill_scenario::{Case, FaultKind};
 
 use crate::{
     CounterSnapshot, TimedSnapshot,
@@ -27,7 +27,7 @@ pub const SNAPSHOT_INTERVALS: usize = 10;
 
 /// The traffic of the measured phase.
 pub(crate) struct Traffic<'a> {
-    pub(crate) scenario: &'a Scenario,
+    pub(crate) case: &'a Case,
     /// Snapshots at the start, in the middle and at the end of the phase.
     /// The middle is missing if the run was interrupted before.
     pub(crate) before: TimedSnapshot,
@@ -66,13 +66,13 @@ const SILENCE_MIN: Duration = Duration::from_secs(10);
 impl<'a> Traffic<'a> {
     /// The traffic between two snapshots, without readings in between.
     pub(crate) fn between(
-        scenario: &'a Scenario,
+        case: &'a Case,
         truth: &GroundTruth,
         before: TimedSnapshot,
         after: TimedSnapshot,
     ) -> Self {
         Self {
-            scenario,
+            case,
             counters_by_node: after.snapshot.counters_by_node_since(&before.snapshot),
             live_seconds: truth.generations.seconds(&(before.at..after.at)),
             parts: Vec::new(),
@@ -126,7 +126,7 @@ impl<'a> Traffic<'a> {
     pub(crate) fn transport(&self) -> TransportCounts {
         let total = self.total();
         TransportCounts {
-            submitted_wire_bytes: total.kernel_bytes(self.scenario.network.ip),
+            submitted_wire_bytes: total.kernel_bytes(self.case.network.ip),
             packets_sent: total.packets,
             kernel_drops: self.after.snapshot.kernel_drops.saturating_sub(self.before.snapshot.kernel_drops),
             dials: total.dials,
@@ -148,7 +148,7 @@ impl<'a> Traffic<'a> {
     /// Copies of a write beyond the first, per node that applied it.
     /// If a message can carry several writes, the receivers count the copies, and otherwise the senders.
     pub(crate) fn duplicates(&self, traffic_counters: &TrafficCounters, applied: u64) -> Option<f64> {
-        let is_single = self.scenario.node.capabilities.sends_single_writes;
+        let is_single = self.case.subject().sends_single_writes;
         let copies = if is_single {
             traffic_counters.messages[MessageCategory::Delta.index()]
         } else {
@@ -160,7 +160,7 @@ impl<'a> Traffic<'a> {
 
     /// Fills in each window's per-write message counts from the part of the phase that contains it.
     pub(crate) fn add_messages(&self, over_time: &mut [ConvergenceWindow]) {
-        let length_us = micros(self.scenario.phases.measure) / SNAPSHOT_INTERVALS as u64;
+        let length_us = micros(self.case.phases.measure) / SNAPSHOT_INTERVALS as u64;
         for (index, part) in (0..).zip(&self.parts) {
             let tenth = index * length_us..(index + 1) * length_us;
             let is_in_tenth = |writes: &ConvergenceWindow| tenth.contains(&writes.from_us);
@@ -187,7 +187,7 @@ impl<'a> Traffic<'a> {
 
     /// Each node's traffic, indexed by ID.
     pub(crate) fn by_node(&self) -> Vec<NodeTraffic> {
-        let zones = ZoneMap::from_scenario(self.scenario);
+        let zones = ZoneMap::from_case(self.case);
         let mut nodes = Vec::with_capacity(self.counters_by_node.len());
         for ((id, traffic_counters), &up_seconds) in
             (0..).map(NodeId).zip(&self.counters_by_node).zip(&self.live_seconds)
@@ -195,7 +195,7 @@ impl<'a> Traffic<'a> {
             nodes.push(NodeTraffic {
                 zone: zones.name(id).map(str::to_owned),
                 up_seconds,
-                sent_wire_bytes: traffic_counters.wire_bytes(self.scenario.network.ip),
+                sent_wire_bytes: traffic_counters.wire_bytes(self.case.network.ip),
                 received_wire_bytes: traffic_counters.wire_bytes_received,
                 delta_messages: traffic_counters.messages[MessageCategory::Delta.index()],
             });
@@ -205,7 +205,7 @@ impl<'a> Traffic<'a> {
 
     /// Fills in the traffic of each agent's nodes.
     pub(crate) fn add_to_agents(&self, mut fleet: FleetResult) -> FleetResult {
-        let ip = self.scenario.network.ip;
+        let ip = self.case.network.ip;
         for agent in &mut fleet.agents {
             let nodes = agent.first_node as usize..(agent.first_node + agent.nodes) as usize;
             let agent_counters = self.counters_by_node.get(nodes).unwrap_or_default();
@@ -219,7 +219,7 @@ impl<'a> Traffic<'a> {
 }
 
 /// Whether joins, leaves or faults can change the traffic during the measured phase. Crashes do not count.
-pub(crate) fn changes_traffic(scenario: &Scenario) -> bool {
-    let has_churn = !scenario.plan.joins.is_empty() || !scenario.plan.leaves.is_empty();
-    has_churn || scenario.plan.faults.iter().any(|fault| !matches!(fault.kind, FaultKind::Crash))
+pub(crate) fn changes_traffic(case: &Case) -> bool {
+    let has_churn = !case.plan().joins.is_empty() || !case.plan().leaves.is_empty();
+    has_churn || case.plan().faults.iter().any(|fault| !matches!(fault.kind, FaultKind::Crash))
 }

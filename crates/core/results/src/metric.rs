@@ -7,7 +7,7 @@ mod values;
 use std::{fmt, sync::LazyLock};
 
 use derive_more::Display;
-use rumormill_protocol::{MessageCategory, Unit};
+use rumormill_protocol::{MessageCategory, Observations, Unit};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _};
 
 pub use self::{
@@ -50,6 +50,8 @@ pub struct Metric {
     /// Its heading in tables.
     pub group: MetricGroup,
     pub(crate) basis: Basis,
+    /// What the nodes must report.
+    pub needs: Observations,
     /// Each rule, and the statistics that it applies to instead of the default one.
     rules: &'static [(RegressionRule, &'static [Statistic])],
     /// Set for distributions.

@@ -16,6 +16,7 @@ mod usage;
 
 use std::collections::BTreeMap;
 
+use rumormill_scenario::Setting;
 use serde::{Deserialize, Serialize};
 
 use crate::{CensoredHistogram, Metric, MetricGroup, Metrics, Point, Value, Verdict, metric};
@@ -87,7 +88,7 @@ pub struct Origin {
     /// The complete scenario file.
     pub scenario_toml: String,
     /// The settings that differ from the defaults of the build, as `key=value`.
-    pub changed_settings: Vec<String>,
+    pub changed_settings: Vec<Setting>,
     /// The machine and the build.
     pub machine: Environment,
     /// The hash of all inputs, by which `--resume` recognizes a finished run.

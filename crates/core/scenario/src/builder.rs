@@ -12,7 +12,7 @@ use std::{
 };
 
 use humantime::format_duration;
-use rumormill_protocol::{Error, LIBRARY, ProtocolCapabilities};
+use rumormill_protocol::{Error, Subject};
 use toml::{Table, Value};
 
 use crate::{
@@ -20,7 +20,9 @@ use crate::{
     keys::{self, search::unknown_key_error},
     matrix::axis::{self, Axis},
     paths::{self, invalid_value},
-    preset, regions, stages,
+    preset,
+    protocols::is_file_name,
+    regions, stages,
     table::TextFile,
     topology, window,
     workload::{named, sizes},
@@ -44,6 +46,8 @@ pub struct ScenarioBuilder {
     pub(crate) axes: Vec<Axis>,
     /// Whether `workload.write_bytes` came from a preset or built-in workload rather than the user.
     pub(crate) has_default_size: bool,
+    /// See [`adapt_warm_up`](Self::adapt_warm_up).
+    pub(crate) shortest_warm_up: Option<Duration>,
     /// The file passed to `--values`.
     pub(crate) value_file: Option<ValueFile>,
     /// The file passed to `--trace`.
@@ -64,6 +68,7 @@ impl ScenarioBuilder {
             explicit: Table::new(),
             axes: Vec::new(),
             has_default_size: false,
+            shortest_warm_up: None,
             value_file: None,
             trace: None,
             files: None,
@@ -115,18 +120,7 @@ impl ScenarioBuilder {
 
     /// Returns warnings about settings that are valid but probably unintended.
     pub fn warnings(&self) -> Vec<String> {
-        let mut warnings = Vec::new();
-        for (_, ProtocolCapabilities { period, probe_timeout, .. }) in self.capabilities() {
-            if let Some(timeout) = probe_timeout.filter(|timeout| *timeout > period) {
-                warnings.push(format!(
-                    "`node.probe_timeout` ({timeout:?}) exceeds `node.probe_interval` ({period:?}), which \
-                     leaves no time for indirect probes, so one lost packet can cause a suspicion. Lower \
-                     the timeout or raise the interval."
-                ));
-            }
-        }
-        warnings.extend(self.size_warning());
-        warnings
+        self.subjects().into_iter().filter_map(|subject| subject.warning).chain(self.size_warning()).collect()
     }
 
     /// Applies a TOML scenario on top of the current layers. Its keys override earlier values, and lists such
@@ -140,31 +134,18 @@ impl ScenarioBuilder {
         self.merge(layer, &mut entry).map_err(|error| location::with_location(text, error, entry))
     }
 
-    /// Sets those of the keys that are neither set nor swept, so that a command can have its own defaults.
-    ///
-    /// # Errors
-    /// As for [`set`](Self::set).
-    pub fn set_defaults(&mut self, settings: &[&str]) -> Result<(), Error> {
-        for setting in settings {
-            if self.values_of(setting.split('=').next().unwrap_or_default()).is_empty() {
-                self.set(setting)?;
-            }
-        }
-        Ok(())
-    }
-
     /// Applies a layer. After an error in a list, `entry` is the index of the offending table.
     fn merge(&mut self, mut layer: Table, entry: &mut Option<usize>) -> Result<(), Error> {
         // Scenarios are untrusted input, so they must never specify a command.
-        if layer.contains_key(LIBRARY) {
+        if layer.contains_key("library") {
             let problem = "is not allowed, because a scenario must not run commands".to_owned();
             let hint = "remove it, and pass `--library COMMAND` if you trust the command";
             return Err(Error::conflict("library.command", problem, hint));
         }
 
-        // An unknown protocol explains why its keys are unknown.
-        if let Some(name) = layer.get("protocol") {
-            self.protocols.find(&paths::unquoted(name))?;
+        // An unknown protocol explains why its keys are unknown. Options may still replace a saved scenario's recipe.
+        if let Some(name) = layer.get("protocol").map(paths::unquoted).filter(|name| !is_file_name(name)) {
+            self.protocols.find(&name)?;
         }
 
         check::table("", &mut layer, &self.protocols, entry)?;
@@ -357,13 +338,10 @@ impl ScenarioBuilder {
 
     /// What each of those protocols does with the current `[node]` table. Protocols that reject it are
     /// skipped.
-    pub fn capabilities(&self) -> Vec<(String, ProtocolCapabilities)> {
+    pub fn subjects(&self) -> Vec<Subject> {
         let node = self.get("node").and_then(Value::as_table).cloned().unwrap_or_default();
-        let resolved = self.protocol_names().into_iter().filter_map(|name| {
-            let settings = self.protocols.find(&name).ok()?.settings(&node).ok()?;
-            Some((name, settings.capabilities))
-        });
-        resolved.collect()
+        let resolve = |name: &String| Some(self.protocols.find(name).ok()?.settings(&node).ok()?.subject);
+        self.protocol_names().iter().filter_map(resolve).collect()
     }
 
     /// Appends a threshold, unless the scenario already has it.

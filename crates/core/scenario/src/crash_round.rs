@@ -5,7 +5,7 @@ use std::time::Duration;
 use rand::seq::SliceRandom;
 use rumormill_protocol::{NodeId, RandomStream, derive_seed, seeded_rng};
 
-use crate::{Phases, Scenario};
+use crate::{Case, FaultPlan, Phases, Scenario};
 
 const CRASHES_MAX: usize = 30;
 
@@ -23,16 +23,36 @@ impl Phases {
 }
 
 impl Scenario {
-    /// Whether the scenario has no faults or churn.
-    pub const fn is_stable(&self) -> bool {
-        self.plan.faults.is_empty() && self.plan.joins.is_empty() && self.plan.leaves.is_empty()
-    }
-
     /// The default of `phases.crash_round`. Faults, churn and traces have their own questions to answer.
     pub fn has_crash_round_by_default(&self) -> bool {
         let workload = &self.workload;
         let has_churn = workload.joins_per_second + workload.leaves_per_second > 0.0;
         self.faults.is_empty() && !has_churn && workload.trace.is_none()
+    }
+}
+
+impl Case {
+    /// Whether the scenario has no faults or churn.
+    pub const fn is_stable(&self) -> bool {
+        self.plan.faults.is_empty() && self.plan.joins.is_empty() && self.plan.leaves.is_empty()
+    }
+
+    /// The crash round as a case of its own: the same nodes without writes, proposals, faults or churn, and a measured
+    /// phase that extends to its end.
+    #[must_use]
+    pub fn crash_round(&self) -> Self {
+        let mut quiet = self.clone();
+        quiet.plan = FaultPlan { seeds: quiet.plan.seeds, nodes: self.plan.nodes, ..FaultPlan::default() };
+
+        let Scenario { faults, writes, stages, workload, phases, .. } = &mut quiet.scenario;
+        faults.clear();
+        writes.clear();
+        stages.clear();
+        workload.trace = None;
+        workload.writes_per_second = 0.0;
+        workload.proposals_per_second = 0.0;
+        phases.measure += phases.cool_down + self.drain_duration_max() + self.crash_round_duration_max();
+        quiet
     }
 
     /// Chooses which of the `live_nodes` crash in the crash round.

@@ -3,22 +3,45 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rumormill_protocol::text::shortened;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
 use toml::{Table, Value};
 
 use crate::{
-    Clock, Protocols, Scenario, keys, paths, protocols::PRESET, settings::network::SIMULATED_LATENCY,
+    Case, Protocols, Scenario, keys, paths, protocols::PRESET, settings::network::SIMULATED_LATENCY,
 };
 
 /// Keys that every report shows in its title.
 const TITLE_KEYS: [&str; 7] = ["seed", "on", "clock", "fidelity", "protocol", "node.sync", "cluster.nodes"];
 
-/// Above this many zone links, [`changed_settings`] reports their count instead of listing them.
-const LISTED_LINKS_MAX: usize = 6;
-
 /// Keys that don't affect a single run.
 const UNMEASURED_KEYS: [&str; 3] = ["name", "repetitions", "thresholds"];
 
 type Pairs = Vec<(String, String)>;
+
+/// A key and its value as the command line spells it. Results save it as `key=value`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(from = "String", into = "String")]
+#[schemars(inline)]
+pub struct Setting {
+    /// The key, such as `node.fanout` or `fault 1.at`.
+    pub key: String,
+    /// The value, without quotes.
+    pub value: String,
+}
+
+impl From<String> for Setting {
+    fn from(text: String) -> Self {
+        let (key, value) = text.split_once('=').unwrap_or((&text, ""));
+        Self { key: key.to_owned(), value: value.to_owned() }
+    }
+}
+
+impl From<Setting> for String {
+    fn from(Setting { key, value }: Setting) -> Self {
+        format!("{key}={value}")
+    }
+}
 
 /// A key with different values in two scenario files.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -39,7 +62,7 @@ impl KeyDifference {
     ///
     /// `changed` holds the [`changed_settings`] settings of both scenarios. Lists such as faults and zones
     /// have no defaults.
-    pub fn is_changed_default(&self, changed: [&[String]; 2]) -> bool {
+    pub fn is_changed_default(&self, changed: [&[Setting]; 2]) -> bool {
         !changed.iter().any(|changed| is_explicit(&self.path, changed))
     }
 
@@ -49,24 +72,26 @@ impl KeyDifference {
     }
 }
 
-fn is_explicit(path: &str, changed: &[String]) -> bool {
+fn is_explicit(path: &str, changed: &[Setting]) -> bool {
     let is_in_list = path.contains(' ');
-    let set = format!("{path}=");
-    is_in_list || TITLE_KEYS.contains(&path) || changed.iter().any(|setting| setting.starts_with(&set))
+    is_in_list || TITLE_KEYS.contains(&path) || changed.iter().any(|setting| setting.key == path)
 }
 
-/// Lists what a scenario file doesn't leave to a default, as `path=value`, apart from the seed. Unlike its
+/// Lists what a scenario file doesn't leave to a default, apart from the seed. Unlike its
 /// [`changed_settings`], which are for display, these are complete and unabridged.
-pub fn explicit_settings(scenario_toml: &str, changed: &[String]) -> Vec<String> {
+pub fn explicit_settings(scenario_toml: &str, changed: &[Setting]) -> Vec<Setting> {
     let mut values = values_by_path(scenario_toml);
     values.retain(|path, _| path != "seed" && is_explicit(path, changed));
-    values.iter().map(|(path, value)| format!("{path}={}", value.trim_matches('"'))).collect()
+    values
+        .into_iter()
+        .map(|(key, value)| Setting { key, value: value.trim_matches('"').to_owned() })
+        .collect()
 }
 
 /// Like [`differences`], for two lists of [`explicit_settings`].
-pub fn explicit_differences(settings: [&[String]; 2], labels: [&str; 2]) -> Vec<KeyDifference> {
-    let [old, new]: [BTreeMap<_, _>; 2] =
-        settings.map(|list| list.iter().filter_map(|setting| setting.split_once('=')).collect());
+pub fn explicit_differences(settings: [&[Setting]; 2], labels: [&str; 2]) -> Vec<KeyDifference> {
+    let [old, new]: [BTreeMap<_, _>; 2] = settings
+        .map(|list| list.iter().map(|setting| (setting.key.as_str(), setting.value.as_str())).collect());
 
     let mut differences = Vec::new();
     for path in BTreeSet::from_iter(old.keys().chain(new.keys())) {
@@ -78,58 +103,36 @@ pub fn explicit_differences(settings: [&[String]; 2], labels: [&str; 2]) -> Vec<
     differences
 }
 
-/// Lists the non-default settings of a scenario, such as `network.latency=300ms`.
-///
-/// Node settings are compared with their preset. Each fault is a single entry, such as
-/// `crash at=5s nodes=1%`.
-pub fn changed_settings(scenario: &Scenario, protocols: &Protocols) -> Vec<String> {
-    let mut table = scenario.to_table();
-    table.retain(|name, _| !UNMEASURED_KEYS.contains(&name));
+/// Lists the settings that differ from their defaults, abridged for display. Node settings are compared with their
+/// preset. Faults, writes, stages and zones have no defaults, and are left out.
+pub fn changed_settings(case: &Case, protocols: &Protocols) -> Vec<Setting> {
+    let mut table = case.to_table();
+    let lists = ["fault", "write", "stage", "zones", "network.between"];
+    for path in UNMEASURED_KEYS.iter().chain(&TITLE_KEYS).chain(&lists) {
+        paths::take(&mut table, path);
+    }
 
-    // Lists have no defaults and are formatted separately.
-    let faults = table.remove("fault");
-    let writes = table.remove("write");
-    let stages = table.remove("stage");
-    let zones = table.remove("zones");
-    let between = paths::take(&mut table, "network.between");
-
-    let defaults = pairs(&defaults(scenario, protocols));
-    let mut changed = pairs(&table);
-    let default_preset = ("node.preset".to_owned(), "\"lan\"".to_owned());
-    changed.retain(|pair| {
-        !defaults.contains(pair) && *pair != default_preset && !TITLE_KEYS.contains(&pair.0.as_str())
-    });
-
-    let names: Vec<String> =
-        tables(zones).iter().filter_map(|zone| Some(zone.get("name")?.as_str()?.to_owned())).collect();
-    let zones = (!names.is_empty()).then(|| shortened(&format!("zones={}", names.join(","))));
-    let changed = changed.iter().map(format_setting).chain(zones);
-    let changed = changed.chain(tables(writes).into_iter().map(|write| {
-        pairs(&write).iter().fold("write".to_owned(), |all, pair| all + " " + &format_setting(pair))
-    }));
-
-    let between = match tables(between) {
-        pairs if pairs.len() > LISTED_LINKS_MAX => vec![format!("network.between={} pairs", pairs.len())],
-        pairs => pairs.into_iter().map(|pair| list_item_text(pair, "zones")).collect(),
-    };
-    let stages =
-        tables(stages).into_iter().map(|stage| format!("stage {}", list_item_text(stage, "duration")));
-    let changed = changed.chain(stages).chain(between);
-    changed.chain(tables(faults).into_iter().map(|fault| list_item_text(fault, "kind"))).collect()
+    let defaults = pairs(&defaults(case, protocols));
+    let changed = pairs(&table).into_iter().filter(|pair| !defaults.contains(pair));
+    changed
+        .map(|(key, value)| Setting { key, value: shortened(&value.replace(['"', ' ', '\n'], "")) })
+        .collect()
 }
 
 /// The default scenario for the same backend, protocol and node preset.
-pub(crate) fn defaults(scenario: &Scenario, protocols: &Protocols) -> Table {
-    let mut defaults = Scenario { has_fixed_warm_up: true, ..Scenario::default() };
+pub(crate) fn defaults(case: &Case, protocols: &Protocols) -> Table {
+    let mut defaults = Scenario::default();
     defaults.phases.measure = defaults.auto_window();
-    defaults.phases.crash_round = scenario.has_crash_round_by_default();
-    if scenario.clock() != Some(Clock::Real) {
+    defaults.phases.crash_round = case.has_crash_round_by_default();
+    if !case.mode().is_real_time() {
         defaults.network.latency = SIMULATED_LATENCY;
     }
 
-    // Drop the preset's name but keep its values, so that only the name is reported as a change.
-    if let Ok(protocol) = protocols.find(&scenario.protocol) {
-        defaults.node.values = protocol.defaults(scenario.node.explicit.get(PRESET));
+    // Take the chosen preset's values with the default one's name, so that only the name is a change.
+    if let Ok(protocol) = protocols.find(&case.protocol) {
+        defaults.node.values = protocol.defaults(case.node.explicit.get(PRESET));
+        let preset = protocol.key(PRESET).and_then(|key| key.values.first());
+        defaults.node.values.extend(preset.map(|(name, _)| (PRESET.to_owned(), name.as_str().into())));
     }
     defaults.to_table()
 }
@@ -201,23 +204,6 @@ fn add_pairs(path: &str, value: &Value, pairs: &mut Pairs) {
     }
 }
 
-fn tables(list: Option<Value>) -> Vec<Table> {
-    list.and_then(|list| list.try_into().ok()).unwrap_or_default()
-}
-
-fn format_setting((key, value): &(String, String)) -> String {
-    format!("{key}={}", shortened(&value.replace(['"', ' ', '\n'], "")))
-}
-
-/// Formats a list entry on one line, leading with the value of `first`.
-fn list_item_text(mut table: Table, first: &str) -> String {
-    let first = match table.remove(first) {
-        Some(Value::Array(names)) => names.iter().filter_map(Value::as_str).collect::<Vec<_>>().join("-"),
-        other => other.as_ref().and_then(Value::as_str).unwrap_or("fault").to_owned(),
-    };
-    pairs(&table).iter().fold(first, |all, pair| all + " " + &format_setting(pair))
-}
-
 #[cfg(test)]
 mod tests {
     use rumormill_models::FocaSettings;
@@ -229,6 +215,9 @@ mod tests {
         let mut builder = ScenarioBuilder::new(testing::protocols());
         settings.iter().for_each(|setting| builder.set(setting).expect("a valid setting"));
         changed_settings(&builder.finish().expect("a valid scenario"), &testing::protocols())
+            .into_iter()
+            .map(String::from)
+            .collect()
     }
 
     #[test]
@@ -240,7 +229,7 @@ mod tests {
                 "network.latency=300ms",
                 "phases.measure=90s"
             ]),
-            ["network.latency=300ms", "phases.measure=1m30s", "crash at=5s nodes=1%"]
+            ["network.latency=300ms", "phases.measure=1m30s"]
         );
         assert_eq!(changed_keys(&["protocol=foca", "node.gossip_members=5"]), ["node.gossip_members=5"]);
     }
@@ -252,7 +241,7 @@ mod tests {
         let mut builder = ScenarioBuilder::new(protocols.clone());
         builder.set("protocol=mine").expect("a protocol");
         let scenario = builder.finish().expect("a valid scenario");
-        assert_eq!(changed_settings(&scenario, &protocols), [""; 0]);
+        assert_eq!(changed_settings(&scenario, &protocols), []);
     }
 
     #[test]
@@ -262,7 +251,7 @@ mod tests {
         assert_eq!(changed_keys(&["protocol=foca", "node.preset=wan"]), ["node.preset=wan"]);
     }
 
-    /// Both scenarios have the same [`changed_settings`] settings, which list zones without their sizes.
+    /// Both scenarios have the same [`changed_settings`] settings, which omit zones.
     #[test]
     fn only_keys_that_no_scenario_sets_can_differ_by_their_defaults() {
         let file = |nodes: &str, neighbors| {
@@ -276,7 +265,7 @@ mod tests {
 
         let old = file("6", "neighbors = 8");
         let new = file("\"50%\"", "neighbors = 9").replace("fanout = 5", "fanout = 6");
-        let set = changed_keys(&["node.fanout=5"]);
+        let set = [Setting::from("node.fanout=5".to_owned())];
         let found: Vec<_> = differences(&old, &new, false, ["there", "here"], &testing::protocols())
             .into_iter()
             .map(|difference| (difference.is_changed_default([&set, &set]), difference.path))

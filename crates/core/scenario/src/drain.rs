@@ -30,11 +30,9 @@ impl Scenario {
 
     fn longest_interval(&self) -> Duration {
         let mut interval = ROUND_MIN;
-        for node in self.groups.iter().map(|group| &group.node).chain([&self.node]) {
-            let capabilities = &node.capabilities;
-            let sync_interval = capabilities.sync.as_ref().and_then(|sync| sync.interval);
-            interval =
-                interval.max(capabilities.period).max(sync_interval.unwrap_or(capabilities.gossip_interval));
+        for subject in self.subjects() {
+            let sync_interval = subject.sync.as_ref().and_then(|sync| sync.interval);
+            interval = interval.max(subject.period).max(sync_interval.unwrap_or(subject.gossip_interval));
         }
         interval
     }

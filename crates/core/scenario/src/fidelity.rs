@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use rumormill_protocol::choices;
+use rumormill_protocol::{Transport, choices};
 
-use crate::{FaultKind, Scenario};
+use crate::{Case, FaultKind, Mode};
 
 /// The largest cluster for which `auto` chooses QUIC fidelity. Simulating full state packet by packet is
 /// quadratic in the cluster size, and takes about a minute per run at this limit.
@@ -30,20 +30,19 @@ choices! {
     }
 }
 
-impl Scenario {
-    /// The fidelity at which to simulate a QUIC-based protocol. Never [`Fidelity::Auto`].
-    pub fn fidelity(&self) -> Fidelity {
-        match self.run.fidelity {
-            Fidelity::Auto if self.cluster.nodes <= AUTO_QUIC_NODES_MAX && self.needs_quic_fidelity() => {
-                Fidelity::Quic
-            }
-            Fidelity::Auto => Fidelity::Message,
-            explicit => explicit,
-        }
+impl Case {
+    /// What `auto` stands for.
+    pub(crate) fn auto_fidelity(&self) -> Fidelity {
+        let is_affordable = self.cluster.nodes <= AUTO_QUIC_NODES_MAX;
+        if is_affordable && self.needs_quic_fidelity() { Fidelity::Quic } else { Fidelity::Message }
     }
 
     /// Whether the result may depend on QUIC's congestion control or backoff, which message fidelity lacks.
     pub fn needs_quic_fidelity(&self) -> bool {
+        if self.subject().transport.is_some_and(|transport| transport != Transport::Quic) {
+            return false;
+        }
+
         !self.is_lossless_lan()
             || self.network.reorder > 0.0
             || self.faults.iter().any(|fault| disrupts_connections(fault.kind))
@@ -55,7 +54,7 @@ impl Scenario {
     /// Whether the simulator may deliver several messages as one, because nothing splits, queues or drops
     /// them in transit.
     pub fn allows_bundles(&self) -> bool {
-        self.fidelity() == Fidelity::Message
+        self.mode() == Mode::Messages
             && self.is_lossless_lan()
             && self.faults.iter().all(|fault| fault.kind.stops_nodes())
     }
@@ -87,7 +86,7 @@ mod tests {
         for setting in ["on=sim", "cluster.nodes=20"].into_iter().chain(settings.split_whitespace()) {
             builder.set(setting).expect("a valid setting");
         }
-        builder.finish().expect("a valid scenario").fidelity()
+        builder.finish().expect("a valid scenario").run.fidelity
     }
 
     #[test]

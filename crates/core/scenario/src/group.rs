@@ -89,13 +89,10 @@ pub(crate) fn members(groups: &[Group], nodes: usize) -> Vec<Vec<NodeId>> {
 }
 
 impl Scenario {
-    /// Yields each group's members, and a copy of the scenario with that group's settings.
-    pub fn groups(&self) -> impl Iterator<Item = (NodeSet, Self)> {
-        let members = members(&self.groups, self.cluster.nodes);
-        members.into_iter().zip(&self.groups).map(|(nodes, group)| {
-            let group_scenario = Self { node: group.node.clone(), ..self.clone() };
-            (nodes.into_iter().collect(), group_scenario)
-        })
+    /// Yields each group's members and settings.
+    pub fn groups(&self) -> impl Iterator<Item = (NodeSet, &ProtocolSettings)> {
+        let members = members(&self.groups, self.cluster.nodes).into_iter().map(NodeSet::from_iter);
+        members.zip(self.groups.iter().map(|group| &group.node))
     }
 
     /// Yields the members and `[uplink, downlink]` rates of each group that overrides either rate.

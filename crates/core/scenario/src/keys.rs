@@ -31,7 +31,7 @@ pub struct ScenarioKey {
     /// The dotted path, such as `fault.at`.
     pub path: String,
     /// The protocols that support the key, if it is in `[node]`.
-    pub protocols: Vec<&'static str>,
+    pub protocols: Vec<String>,
     /// What the key does.
     pub description: String,
     /// The allowed values.
@@ -230,7 +230,7 @@ pub fn keys(protocols: &Protocols) -> Vec<ScenarioKey> {
     let mut all = Vec::new();
     for mut key in FIXED.iter().cloned() {
         if key.path == "protocol" {
-            let names: Vec<_> = protocols.iter().map(|protocol| format!("{:?}", protocol.name)).collect();
+            let names: Vec<_> = protocols.iter().map(|protocol| format!("{:?}", protocol.name())).collect();
             key.takes = list(&names, "or");
         } else if paths::parent(&key.path) == "fault" {
             key.add_fault_kinds();
@@ -250,8 +250,8 @@ fn node_keys(protocols: &Protocols) -> Vec<ScenarioKey> {
     let mut all = Vec::new();
     for protocol in protocols.iter() {
         let alike = protocols.iter().filter(|other| other.keys == protocol.keys);
-        let names: Vec<_> = alike.map(|other| other.name).collect();
-        if names[0] == protocol.name {
+        let names: Vec<_> = alike.map(|other| other.name().to_owned()).collect();
+        if names[0] == protocol.name() {
             all.extend(
                 protocol.keys.iter().map(|key| ScenarioKey { protocols: names.clone(), ..key.clone() }),
             );

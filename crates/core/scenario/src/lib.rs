@@ -1,23 +1,24 @@
 //! Scenario configuration: the cluster, network, workload and faults of a benchmark.
 //!
 //! [`ScenarioBuilder`] layers presets, TOML files and `key=value` overrides, validating each key as it goes.
-//! [`ScenarioBuilder::finish`] then checks constraints between keys and returns a [`Scenario`], while
-//! [`ScenarioBuilder::into_matrix`] expands a parameter sweep into one scenario per case.
+//! [`ScenarioBuilder::finish`] then resolves those settings, a [`Scenario`], into an immutable [`Case`].
+//! [`ScenarioBuilder::into_matrix`] does the same for each point of a parameter sweep.
 //!
 //! Each protocol declares its own `[node]` settings and is registered in [`Protocols`].
 
-mod backend;
 mod builder;
-mod clock;
+mod case;
 mod crash_round;
 mod differences;
 mod drain;
 mod fault;
 mod fidelity;
 mod group;
+pub mod key;
 mod keys;
 pub mod limits;
 mod matrix;
+mod mode;
 mod name;
 mod node_selector;
 mod paths;
@@ -34,29 +35,31 @@ mod seeds;
 mod selection;
 mod settings;
 mod stages;
+mod support;
 mod table;
 #[cfg(test)]
 mod testing;
 mod topology;
 mod trace;
 mod unused_keys;
+mod warm_up;
 mod window;
 mod workload;
 mod writes;
 mod zones;
 
-pub use backend::BackendKind;
 pub use builder::{ReadText, ScenarioBuilder};
-pub use clock::Clock;
+pub use case::Case;
 pub use differences::{
-    KeyDifference, changed_settings, differences, explicit_differences, explicit_settings,
+    KeyDifference, Setting, changed_settings, differences, explicit_differences, explicit_settings,
 };
 pub use fault::{Direction, Fault, FaultKind, FaultSettings, HostState, RecurrenceTiming, RestartAddress};
 pub use fidelity::{AUTO_QUIC_NODES_MAX, Fidelity};
 pub use group::Group;
 pub use keys::{ScenarioKey, Shape, keys, schema::json_schema, search::search};
 pub use limits::REAL_FULL_STATE_NODES_MAX;
-pub use matrix::{Case, Matrix};
+pub use matrix::Matrix;
+pub use mode::{BackendKind, Clock, Mode};
 pub use node_selector::NodeSelector;
 pub use plan::FaultPlan;
 pub use planned_fault::PlannedFault;

@@ -7,7 +7,7 @@ pub const NODES_MAX: usize = 1_000_000;
 pub(crate) const JOINING_NODES_MAX: f64 = 10_000.0;
 
 /// Only some protocols accept writes above [`MAX_VALUE_BYTES`](rumormill_protocol::MAX_VALUE_BYTES).
-pub(crate) const WRITE_BYTES_MAX: usize = 10 << 20;
+pub const WRITE_BYTES_MAX: usize = 10 << 20;
 
 /// By default, full-state gossip is simulated in larger clusters, because its total traffic grows with the
 /// square of their size.

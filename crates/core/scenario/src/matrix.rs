@@ -2,11 +2,11 @@
 
 pub(crate) mod axis;
 
-use rumormill_protocol::{Error, NodeKind};
+use rumormill_protocol::{Error, SubjectKind};
 use toml::{Table, Value};
 
 use crate::{
-    DeclaredProtocol, Scenario, ScenarioBuilder, keys,
+    Case, DeclaredProtocol, ScenarioBuilder, key, keys,
     matrix::axis::Axis,
     paths,
     workload::{rate, sizes},
@@ -17,33 +17,28 @@ pub(crate) const EXPECTED: &str = r#"a table of lists such as {"node.fanout" = [
 /// Limit on cases × repetitions.
 const RUNS_MAX: u64 = 10_000;
 
-const PROTOCOL: &str = "protocol";
-const SYNC: &str = "node.sync";
+const PROTOCOL: &str = key::PROTOCOL.path;
+const SYNC: &str = key::SYNC.path;
 
 /// All cases of a command. A scenario without `[matrix]` has a single one.
 #[derive(Clone, Debug)]
 pub struct Matrix {
     /// The cases, with the protocol and then the strategy varying fastest. Never empty.
     pub cases: Vec<Case>,
+    /// For each case, the values of the axes that apply to it. The protocol and the strategy are left out, because
+    /// they name its variant.
+    pub points: Vec<Vec<(String, String)>>,
+    /// The settings that all cases share, before they were adapted to their subjects.
+    shared: Table,
     layers: ScenarioBuilder,
 }
 
-/// One combination of values in a matrix.
-#[derive(Clone, Debug, PartialEq)]
-pub struct Case {
-    /// The values of the axes that apply to this case. The protocol and the strategy are left out, because
-    /// they name its variant.
-    pub point: Vec<(String, String)>,
-    /// The scenario with the seed of the first repetition.
-    pub scenario: Scenario,
-}
-
 impl ScenarioBuilder {
-    /// Expands the matrix. `finish` resolves each case, and is usually [`Self::finish`].
+    /// Expands the matrix. `prepare` may add a command's defaults to each case.
     ///
     /// # Errors
     /// If the matrix is too large, or any case is invalid.
-    pub fn into_matrix(mut self, finish: impl Fn(Self) -> Result<Scenario, Error>) -> Result<Matrix, Error> {
+    pub fn into_matrix(mut self, prepare: impl Fn(&mut Self) -> Result<(), Error>) -> Result<Matrix, Error> {
         // Clamp before expanding, so that the saved scenario has the size that was used.
         self.clamp_default_size()?;
         if self.has_default_size && self.is_swept(sizes::VALUE_BYTES) {
@@ -56,11 +51,12 @@ impl ScenarioBuilder {
         self.expanded_axes = std::mem::take(&mut self.axes);
         self.expanded_axes.sort_by_key(|axis| (axis.key == SYNC, axis.key == PROTOCOL, axis.key.clone()));
 
-        let mut cases = Vec::new();
+        let mut matrix =
+            Matrix { cases: Vec::new(), points: Vec::new(), shared: Table::new(), layers: self.clone() };
         for number in 0..self.combination_count()? {
-            cases.extend(self.case(number, &finish)?);
+            self.add_case(&mut matrix, number, &prepare)?;
         }
-        Ok(Matrix { cases, layers: self })
+        Ok(matrix)
     }
 
     /// Whether a key is an axis of the matrix.
@@ -92,12 +88,13 @@ impl ScenarioBuilder {
         Ok(count)
     }
 
-    /// Builds the combination with this number, or returns `None` if it collapses into an earlier one.
-    fn case(
+    /// Adds the combination with this number, unless it collapses into an earlier one.
+    fn add_case(
         &self,
+        matrix: &mut Matrix,
         mut number: usize,
-        finish: impl Fn(Self) -> Result<Scenario, Error>,
-    ) -> Result<Option<Case>, Error> {
+        prepare: impl Fn(&mut Self) -> Result<(), Error>,
+    ) -> Result<(), Error> {
         let mut builder = self.clone();
         let mut choices = Vec::new();
         for axis in self.expanded_axes.iter().rev() {
@@ -112,7 +109,7 @@ impl ScenarioBuilder {
             if !builder.lacks(&axis.key) {
                 point.push((axis.key.clone(), paths::unquoted(&axis.values[index])));
             } else if index > 0 {
-                return Ok(None);
+                return Ok(());
             } else if axis.key != "on" {
                 builder.remove(&axis.key);
             }
@@ -121,11 +118,14 @@ impl ScenarioBuilder {
             builder.remove("fidelity");
         }
 
-        let scenario =
-            finish(builder).and_then(check_repetitions).map_err(|error| at_point(&point, error))?;
-        let has_strategy = self.protocols.find(&scenario.protocol)?.has_sync_strategies();
+        let case = prepare(&mut builder)
+            .and_then(|()| matrix.resolve(builder))
+            .map_err(|error| at_point(&point, error))?;
+        let has_strategy = self.protocols.find(&case.protocol)?.has_sync_strategies();
         point.retain(|(key, _)| key != PROTOCOL && !(key == SYNC && has_strategy));
-        Ok(Some(Case { point, scenario }))
+        matrix.points.push(point);
+        matrix.cases.push(case);
+        Ok(())
     }
 
     /// Whether a key applies to other cases of the matrix, but not to this one.
@@ -145,16 +145,8 @@ fn has_key(protocol: &DeclaredProtocol, key: &str) -> bool {
         Some(_) if key == SYNC => protocol.has_sync_strategies(),
         Some(name) => protocol.accepts_key(name),
         // Programs have their own backend.
-        None => key != "on" || protocol.kind != NodeKind::Program,
+        None => key != "on" || protocol.kind != SubjectKind::Program,
     }
-}
-
-/// Plans every repetition up front, because churn may run out of nodes with only some seeds.
-fn check_repetitions(scenario: Scenario) -> Result<Scenario, Error> {
-    for number in 1..scenario.repetition_count() {
-        scenario.repetition(number)?;
-    }
-    Ok(scenario)
 }
 
 fn at_point(point: &[(String, String)], error: Error) -> Error {
@@ -172,15 +164,32 @@ impl Matrix {
     /// The maximum number of combinations.
     pub const CASES_MAX: usize = 1_000;
 
+    fn resolve(&mut self, mut builder: ScenarioBuilder) -> Result<Case, Error> {
+        let scenario = builder.settings()?;
+        let mut table = scenario.to_table();
+        if !builder.sets_warm_up() {
+            paths::take(&mut table, key::WARM_UP.path);
+        }
+        if self.cases.is_empty() {
+            self.shared = table;
+        } else {
+            keep_shared(&mut self.shared, &table);
+            // Spelled-out defaults would override a swept `node.preset`.
+            self.shared.remove("node");
+        }
+
+        // Plan every repetition up front, because churn may run out of nodes with only some seeds.
+        let case = builder.resolve(scenario)?;
+        for number in 1..case.repetition_count() {
+            case.repetition(number)?;
+        }
+        Ok(case)
+    }
+
     /// Serializes a scenario file that reproduces all cases: the resolved values that they share, and the
     /// other keys as they were written.
     pub fn to_toml(&self) -> String {
-        let mut shared = self.cases[0].scenario.to_table();
-        for case in &self.cases[1..] {
-            keep_shared(&mut shared, &case.scenario.to_table());
-            // Spelled-out defaults would override a swept `node.preset`.
-            shared.remove("node");
-        }
+        let mut shared = self.shared.clone();
         // Keep the rate in per-node form so that it still scales with the cluster size.
         if self.layers.get(rate::KEY).is_some_and(rate::is_per_node) {
             paths::take(&mut shared, rate::KEY);
@@ -193,7 +202,12 @@ impl Matrix {
         paths::merge(&mut file, shared);
 
         let mut matrix = Table::new();
-        let is_command = |name: &Value| NodeKind::from_name(&paths::unquoted(name)) != NodeKind::Protocol;
+        let is_command = |name: &Value| {
+            self.layers
+                .protocols
+                .find(&paths::unquoted(name))
+                .is_ok_and(|protocol| protocol.kind != SubjectKind::Linked)
+        };
         for Axis { key, values } in &self.layers.expanded_axes {
             // Only the command line can list programs and libraries. Naming one makes a bare rerun fail.
             match values.iter().find(|name| key == PROTOCOL && is_command(name)) {
@@ -227,7 +241,7 @@ mod tests {
     fn expand(text: &str) -> Result<Matrix, Error> {
         let mut builder = testing::builder();
         builder.overlay(text)?;
-        builder.into_matrix(ScenarioBuilder::finish)
+        builder.into_matrix(|_| Ok(()))
     }
 
     fn rejection(text: &str) -> Error {
@@ -242,12 +256,9 @@ mod tests {
         let names: Vec<_> = matrix
             .cases
             .iter()
-            .map(|case| {
-                format!(
-                    "{}, node.sync={}",
-                    testing::name(case),
-                    paths::unquoted(&case.scenario.node.values["sync"])
-                )
+            .zip(&matrix.points)
+            .map(|(case, point)| {
+                format!("{}, node.sync={}", testing::name(point), paths::unquoted(&case.node.values["sync"]))
             })
             .collect();
         assert_eq!(
@@ -259,8 +270,8 @@ mod tests {
                 "cluster.nodes=20, node.sync=delta",
             ]
         );
-        assert_eq!(matrix.cases[2].scenario.cluster.nodes, 20);
-        assert_eq!(matrix.cases[0].scenario.repetitions, Some(2));
+        assert_eq!(matrix.cases[2].cluster.nodes, 20);
+        assert_eq!(matrix.cases[0].repetitions, Some(2));
     }
 
     #[test]
@@ -279,7 +290,7 @@ mod tests {
             let mut reloaded = testing::builder();
             reloaded.overlay(&matrix.to_toml()).expect("printed by to_toml");
             assert_eq!(
-                reloaded.into_matrix(ScenarioBuilder::finish).map(|reloaded| reloaded.cases),
+                reloaded.into_matrix(|_| Ok(())).map(|reloaded| reloaded.cases),
                 Ok(matrix.cases),
                 "{text}"
             );
@@ -292,7 +303,7 @@ mod tests {
         builder.set_axis("protocol", &["rumormill", "memberlist"]).expect("two protocols");
         builder.set("node.probe_interval=5s").expect("a setting of memberlist");
         builder.set("node.preset=consul").expect("a preset of memberlist");
-        let text = builder.into_matrix(ScenarioBuilder::finish).expect("a valid scenario").to_toml();
+        let text = builder.into_matrix(|_| Ok(())).expect("a valid scenario").to_toml();
         assert!(text.contains("probe_interval = \"5s\""), "{text}");
         assert!(text.contains("preset = \"consul\""), "{text}");
     }
@@ -305,11 +316,11 @@ mod tests {
         let names = |builder: &ScenarioBuilder| -> Vec<String> {
             builder
                 .clone()
-                .into_matrix(ScenarioBuilder::finish)
+                .into_matrix(|_| Ok(()))
                 .expect("a matrix")
-                .cases
+                .points
                 .iter()
-                .map(testing::name)
+                .map(|point| testing::name(point))
                 .collect()
         };
         assert_eq!(names(&builder), ["node.fanout=2", "node.fanout=3"]);
@@ -322,8 +333,8 @@ mod tests {
         let mut builder = testing::builder();
         builder.set_axis("cluster.state_bytes", &["1kB", "2kB"]).expect("valid sizes");
         builder.set("cluster.keys_per_node=4").expect("a valid count");
-        let cases = builder.into_matrix(ScenarioBuilder::finish).expect("a matrix").cases;
-        assert_eq!(Vec::from_iter(cases.iter().map(|case| case.scenario.cluster.keys_per_node)), [4]);
+        let cases = builder.into_matrix(|_| Ok(())).expect("a matrix").cases;
+        assert_eq!(Vec::from_iter(cases.iter().map(|case| case.cluster.keys_per_node)), [4]);
     }
 
     #[test]
@@ -332,17 +343,16 @@ mod tests {
                       [[fault]]\nat = \"2s\"\nkind = \"loss\"\nnodes = 3\nfor = \"5s\"\nloss = 0.1\n";
         let matrix = "[matrix]\n\"fault.2.loss\" = [0.2, 0.5]\n\"fault.1.at\" = [\"3s\"]";
         let matrix = expand(&format!("{faults}{matrix}")).expect("a matrix");
-        let faults = matrix.cases.iter().map(|point| &point.scenario.faults);
+        let faults = matrix.cases.iter().map(|point| &point.faults);
         let varied: Vec<_> = faults.map(|faults| (faults[0].at.as_secs(), faults[1].settings.loss)).collect();
         assert_eq!(varied, [(3, 0.2), (3, 0.5)]);
-        assert_eq!(testing::name(&matrix.cases[1]), "fault.1.at=3s, fault.2.loss=0.5");
+        assert_eq!(testing::name(&matrix.points[1]), "fault.1.at=3s, fault.2.loss=0.5");
     }
 
     #[test]
     fn seeds_vary_by_repetition_but_not_by_sweep_point() {
         let matrix = expand("seed = 5\nrepetitions = 3\n[matrix]\nnodes = [10, 20]").expect("a matrix");
-        let seeds =
-            |point: usize| [0, 1, 2].map(|number| matrix.cases[point].scenario.seed_of_repetition(number));
+        let seeds = |point: usize| [0, 1, 2].map(|number| matrix.cases[point].seed_of_repetition(number));
         assert_eq!(seeds(0), seeds(1));
         assert_eq!(seeds(0)[0], 5);
         assert!(seeds(0)[1] != seeds(0)[2]);

@@ -6,7 +6,7 @@ use humantime::format_duration;
 use rand::RngExt;
 use rumormill_protocol::{Error, NodeId, Random, RandomStream, derive_seed, seeded_rng};
 
-use crate::{FaultKind, PlannedFault, Scenario, selection::select};
+use crate::{Case, FaultKind, PlannedFault, selection::select};
 
 /// The schedule of faults, joins and leaves, with their nodes selected.
 ///
@@ -28,7 +28,7 @@ pub struct FaultPlan {
     pub nodes: usize,
 }
 
-impl Scenario {
+impl Case {
     /// Whether the scenario is about a single catch-up: one node joins, or several join or return once with
     /// no writes continuing. Its mean bandwidth says little, because it depends on the run's duration.
     pub fn is_single_catch_up(&self) -> bool {
@@ -61,13 +61,13 @@ impl FaultPlan {
     ///
     /// # Errors
     /// If a fault or a leave needs more nodes than are available.
-    pub(crate) fn new(scenario: &Scenario) -> Result<Self, Error> {
-        let mut plan = Self::from_trace(scenario);
-        plan.faults = select(scenario, &plan)?;
+    pub(crate) fn new(case: &Case) -> Result<Self, Error> {
+        let mut plan = Self::from_trace(case);
+        plan.faults = select(case, &plan)?;
 
-        let initial_nodes = (0..scenario.cluster.nodes as u32).map(NodeId);
+        let initial_nodes = (0..case.cluster.nodes as u32).map(NodeId);
         let stopped: BTreeSet<_> = plan.stopped_nodes().collect();
-        let mut protected: BTreeSet<_> = scenario.nodes_needed_by_trace(Duration::ZERO).collect();
+        let mut protected: BTreeSet<_> = case.nodes_needed_by_trace(Duration::ZERO).collect();
         let mut joiners = Vec::new();
         for fault in &plan.faults {
             if fault.kind == FaultKind::JoinStorm {
@@ -80,19 +80,19 @@ impl FaultPlan {
             }
         }
 
-        plan.seeds = scenario.cluster.seeds.listed().to_vec();
+        plan.seeds = case.cluster.seeds.listed().to_vec();
         if plan.seeds.is_empty() {
             let survivors = initial_nodes.clone().filter(|id| !stopped.contains(id));
-            plan.seeds = survivors.take(scenario.cluster.seeds.count()).collect();
+            plan.seeds = survivors.take(case.cluster.seeds.count()).collect();
         }
 
-        let workload = &scenario.workload;
-        let measured = scenario.phases.measure;
-        let mut random = seeded_rng(derive_seed(scenario.run.seed, RandomStream::Churn, None));
+        let workload = &case.workload;
+        let measured = case.phases.measure;
+        let mut random = seeded_rng(derive_seed(case.run.seed, RandomStream::Churn, None));
 
         // Churn never removes fault targets, seed nodes, the protected writer or nodes with scheduled writes.
-        protected.extend(scenario.protected_writer());
-        protected.extend(scenario.writes.iter().filter_map(|write| write.node));
+        protected.extend(case.protected_writer());
+        protected.extend(case.writes.iter().filter_map(|write| write.node));
         let mut leave_candidates: Vec<_> =
             initial_nodes.filter(|id| !protected.contains(id) && !plan.seeds.contains(id)).collect();
 
@@ -143,9 +143,9 @@ mod tests {
     use std::collections::BTreeSet;
 
     use super::*;
-    use crate::testing;
+    use crate::{Case, testing};
 
-    fn scenario(seed: u32, settings: &[&str]) -> Scenario {
+    fn scenario(seed: u32, settings: &[&str]) -> Case {
         let mut builder = testing::builder();
         settings.iter().for_each(|setting| builder.set(setting).expect("a valid setting"));
         builder.set(&format!("seed={seed}")).expect("a valid seed");

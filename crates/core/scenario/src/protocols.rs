@@ -3,24 +3,20 @@
 use std::{
     any::Any,
     sync::{Arc, LazyLock},
-    time::Duration,
 };
 
 use rumormill_protocol::{
-    AnySpec, ClusterShape, Declaration, Error, ExternalDeclaration, NodeKind, NodeSetup, Preset,
-    ProtocolCapabilities, Settings,
-    settings::{ResolvedSettings, Syntax, choice_schema},
+    ClusterShape, Declaration, Error, NodeSetup, Preset, Settings, Subject, SubjectKind,
+    settings::{ResolvedSettings, SYNC, Syntax, choice_schema},
     text::shortened,
 };
-use schemars::{JsonSchema, Schema, json_schema};
-use serde::{Deserialize, Serialize};
+use schemars::{Schema, json_schema};
 use serde_json::Value as Json;
 use smart_default::SmartDefault;
 use toml::{Table, Value};
 
 use crate::{
     ScenarioKey, keys,
-    limits::WRITE_BYTES_MAX,
     paths::{self, invalid_value},
 };
 
@@ -44,37 +40,23 @@ pub struct Protocols {
 /// A protocol and its settings.
 #[derive(Clone, Debug)]
 pub struct DeclaredProtocol {
-    /// Name of the protocol.
-    pub name: &'static str,
     /// The keys of `[node]`, in declaration order.
     pub keys: Arc<[ScenarioKey]>,
     /// How the nodes are implemented.
-    pub kind: NodeKind,
+    pub kind: SubjectKind,
     declaration: Declaration,
-    external: ExternalDeclaration,
 }
 
 impl Protocols {
-    /// Registers a protocol, replacing any with the same name.
-    pub fn add<S: Settings>(&mut self, name: &'static str) {
-        self.declare(DeclaredProtocol::new(name, NodeKind::Protocol, Declaration::new::<S>()));
+    /// Registers a protocol by its settings alone.
+    pub fn add<S: Settings>(&mut self, name: &str) {
+        self.declare(Declaration::new::<S>(name, |subject| subject));
     }
 
-    /// Like [`add`](Self::add), for a type-erased protocol.
-    pub fn insert(&mut self, spec: &dyn AnySpec) {
-        let kind = if spec.command().is_some() { NodeKind::Library } else { NodeKind::Protocol };
-        let protocol = DeclaredProtocol::new(spec.name(), kind, spec.declaration());
-        self.declare(DeclaredProtocol { external: spec.external_declaration(), ..protocol });
-    }
-
-    /// Registers what a program's recipe declares.
-    pub fn add_program(&mut self, recipe: &'static str, external: ExternalDeclaration) {
-        self.declare(DeclaredProtocol { name: recipe, external, ..PROGRAM.clone() });
-    }
-
-    fn declare(&mut self, protocol: DeclaredProtocol) {
-        self.declared.retain(|other| other.name != protocol.name);
-        self.declared.push(protocol);
+    /// Registers a subject, replacing any with the same name.
+    pub fn declare(&mut self, declaration: Declaration) {
+        self.declared.retain(|other| other.name() != declaration.name);
+        self.declared.push(DeclaredProtocol::new(declaration));
     }
 
     /// Registers the hint to show when `name`, such as a program's name, is mistaken for a protocol.
@@ -87,21 +69,24 @@ impl Protocols {
         self.declared.iter()
     }
 
-    /// Looks up a protocol. A name ending in `.toml` refers to an external program's recipe.
+    /// Looks up a protocol.
     ///
     /// # Errors
     /// If there is no such protocol.
     pub fn find(&self, name: &str) -> Result<&DeclaredProtocol, Error> {
-        match self.iter().find(|protocol| protocol.name == name) {
+        match self.iter().find(|protocol| protocol.name() == name) {
             Some(protocol) => Ok(protocol),
-            None if NodeKind::from_name(name) == NodeKind::Program => Ok(&PROGRAM),
+            None if is_file_name(name) => {
+                Err(Error::input(format!("`{name}` is a program recipe, not a protocol"))
+                    .hint("recipes contain shell commands, so pass one that you trust to `--program`"))
+            }
             None => Err(self.unknown_protocol_error(name)),
         }
     }
 
     fn unknown_protocol_error(&self, name: &str) -> Error {
-        let built_in = self.iter().filter(|protocol| protocol.kind != NodeKind::Program);
-        let names: Vec<_> = built_in.map(|protocol| protocol.name).collect();
+        let built_in = self.iter().filter(|protocol| protocol.kind != SubjectKind::Program);
+        let names: Vec<_> = built_in.map(|protocol| protocol.name()).collect();
         let choices = format!(
             "choose one of {}, or measure real code with `run --program` or `run --library`",
             names.join(", ")
@@ -117,8 +102,8 @@ impl Protocols {
     /// What the user probably meant by an unknown protocol name.
     fn suggestion(&self, name: &str) -> Option<String> {
         let name = name.to_lowercase();
-        if let Some(intended) = self.iter().find(|protocol| protocol.name == name) {
-            return Some(format!("did you mean `{}`?", intended.name));
+        if let Some(intended) = self.iter().find(|protocol| protocol.name() == name) {
+            return Some(format!("did you mean `{}`?", intended.name()));
         }
 
         // `redis` means `redis-cluster`.
@@ -130,21 +115,20 @@ impl Protocols {
 
         for protocol in self.iter() {
             if protocol.declaration.presets.iter().any(|preset| preset.name == name) {
-                return Some(format!("use `--protocol {} --set node.preset={name}`", protocol.name));
+                return Some(format!("use `--protocol {} --set node.preset={name}`", protocol.name()));
             }
         }
 
         let intended =
-            self.iter().find(|protocol| strsim::osa_distance(protocol.name, &name) <= TYPO_DISTANCE_MAX)?;
-        Some(format!("did you mean `{}`?", intended.name))
+            self.iter().find(|protocol| strsim::osa_distance(protocol.name(), &name) <= TYPO_DISTANCE_MAX)?;
+        Some(format!("did you mean `{}`?", intended.name()))
     }
 
     /// Looks up a `[node]` key in the first protocol that has it.
-    /// The declaration of a `[node]` key.
     pub fn key(&self, name: &str) -> Option<&ScenarioKey> {
         let declared = self.iter().find_map(|protocol| protocol.key(name));
         declared.or_else(|| {
-            self.iter().any(|protocol| protocol.kind != NodeKind::Protocol).then(|| &*EXTERNAL_KEY)
+            self.iter().any(|protocol| protocol.kind != SubjectKind::Linked).then(|| &*EXTERNAL_KEY)
         })
     }
 
@@ -153,7 +137,7 @@ impl Protocols {
         let mut owners = self.iter().filter(|protocol| protocol.key(name).is_some()).peekable();
         // `sync` always names one of our strategies.
         let is_external =
-            name != "sync" && self.iter().any(|protocol| protocol.external.settings.contains_key(name));
+            name != SYNC && self.iter().any(|protocol| protocol.declaration.text_keys.contains_key(name));
         if is_external || owners.peek().is_none() {
             return (!value.is_table() && !value.is_array()).then(|| value.clone());
         }
@@ -161,36 +145,21 @@ impl Protocols {
     }
 }
 
-/// An empty placeholder, because a program's settings come from its recipe.
-#[derive(Serialize, Deserialize, JsonSchema)]
-struct ProgramSettings {}
-
-static PROGRAM: LazyLock<DeclaredProtocol> = LazyLock::new(|| {
-    DeclaredProtocol::new("program", NodeKind::Program, Declaration::new::<ProgramSettings>())
-});
-
 /// Stands for the keys of libraries and programs, which have no types.
 static EXTERNAL_KEY: LazyLock<ScenarioKey> =
     LazyLock::new(|| ScenarioKey { takes: "a single value".to_owned(), ..ScenarioKey::default() });
 
-impl Settings for ProgramSettings {
-    /// Assumes the typical probe interval of one second. The recipe enforces the actual write size limit.
-    fn capabilities(&self) -> ProtocolCapabilities {
-        ProtocolCapabilities {
-            period: Duration::from_secs(1),
-            writes_are_events: true,
-            leave_time: ProtocolCapabilities::ASSUMED_LEAVE_TIME,
-            write_bytes_max: Some(WRITE_BYTES_MAX),
-            ..ProtocolCapabilities::default()
-        }
-    }
-}
-
 impl DeclaredProtocol {
-    fn new(name: &'static str, kind: NodeKind, declaration: Declaration) -> Self {
-        let protocol =
-            Self { name, keys: Arc::default(), kind, declaration, external: ExternalDeclaration::default() };
+    fn new(declaration: Declaration) -> Self {
+        let kind =
+            declaration.resolve(&Table::new(), Table::new()).expect("the defaults are valid").subject.kind;
+        let protocol = Self { keys: Arc::default(), kind, declaration };
         Self { keys: keys::from_schema("node", protocol.schema().as_value()).into(), ..protocol }
+    }
+
+    /// The value of `protocol` that selects it.
+    pub fn name(&self) -> &str {
+        &self.declaration.name
     }
 
     /// The schema of `[node]`, including its `preset` key.
@@ -216,18 +185,18 @@ impl DeclaredProtocol {
 
     /// Whether the protocol declares a `[node]` key, or takes any.
     pub fn accepts_key(&self, name: &str) -> bool {
-        self.kind == NodeKind::Library && self.external.settings.is_empty()
+        self.kind == SubjectKind::Library && self.declaration.text_keys.is_empty()
             || self.key_names().any(|own| own == name)
     }
 
     /// The names of its `[node]` keys.
     pub fn key_names(&self) -> impl Iterator<Item = &str> {
-        self.keys.iter().map(ScenarioKey::name).chain(self.external.settings.keys().map(String::as_str))
+        self.keys.iter().map(ScenarioKey::name).chain(self.declaration.text_keys.keys().map(String::as_str))
     }
 
     /// Whether `node.sync` selects one of our strategies.
     pub fn has_sync_strategies(&self) -> bool {
-        self.kind != NodeKind::Library && self.accepts_key("sync")
+        self.kind != SubjectKind::Library && self.accepts_key(SYNC)
     }
 
     pub(crate) fn preset(&self, name: &Value) -> Option<&'static Preset> {
@@ -268,17 +237,16 @@ impl DeclaredProtocol {
 
         let preset = node.get(PRESET).and_then(|name| self.preset(name)).or(self.declaration.presets.first());
         let preset_values = preset.map_or("", |preset| preset.values).parse().expect("a preset is TOML");
-        let ResolvedSettings { typed, mut values, mut capabilities } =
-            (self.declaration.resolve)(&own, preset_values)?;
+        let ResolvedSettings { typed, mut values, subject } =
+            self.declaration.resolve(&own, preset_values)?;
 
-        capabilities.writes_are_events &= !self.external.keeps_state;
-        for (name, default) in &self.external.settings {
+        for (name, default) in &self.declaration.text_keys {
             let text = node.get(name).map(paths::unquoted).or_else(|| default.clone());
             values.extend(text.map(|text| (name.clone(), text.into())));
         }
 
         values.extend(preset.map(|preset| (PRESET.to_owned(), preset.name.into())));
-        Ok(ProtocolSettings { typed, values, explicit: node.clone(), kind: self.kind, capabilities })
+        Ok(ProtocolSettings { typed, values, explicit: node.clone(), subject })
     }
 }
 
@@ -291,10 +259,8 @@ pub struct ProtocolSettings {
     pub(crate) values: Table,
     /// The `[node]` table as written, including other protocols' keys.
     pub(crate) explicit: Table,
-    /// How the nodes are implemented.
-    pub kind: NodeKind,
-    /// Protocol properties that affect how it is measured.
-    pub capabilities: ProtocolCapabilities,
+    /// The code under test, with these settings.
+    pub subject: Subject,
 }
 
 impl PartialEq for ProtocolSettings {
@@ -315,11 +281,6 @@ impl ProtocolSettings {
         self.explicit.get(name).map(paths::unquoted)
     }
 
-    /// Whether the nodes are a library or a program that keeps state.
-    pub fn is_external_store(&self) -> bool {
-        self.kind != NodeKind::Protocol && !self.capabilities.writes_are_events
-    }
-
     /// What the protocol needs to configure a node of this cluster.
     pub fn setup(&self, cluster: ClusterShape) -> NodeSetup {
         let texts = self.explicit.iter().map(|(name, value)| (name.clone(), paths::unquoted(value)));
@@ -337,7 +298,7 @@ impl Syntax for ProtocolSettings {
 
     fn write(node: Self) -> Value {
         // A library's defaults are unknown.
-        Value::Table(if node.kind == NodeKind::Library { node.explicit } else { node.values })
+        Value::Table(if node.subject.kind == SubjectKind::Library { node.explicit } else { node.values })
     }
 
     fn schema() -> Schema {
@@ -345,6 +306,10 @@ impl Syntax for ProtocolSettings {
     }
 }
 
+/// Whether an unknown `protocol` looks like the recipe that a saved scenario names.
+pub(crate) fn is_file_name(name: &str) -> bool {
+    name.ends_with(".toml")
+}
 #[cfg(test)]
 mod tests {
     use rumormill_models::{Coordinates, MemberlistSettings, Tags};

@@ -319,16 +319,16 @@ mod tests {
     use expect_test::expect_file;
 
     use super::*;
-    use crate::{Scenario, testing};
+    use crate::{Case, testing};
 
-    fn scenario(text: &str) -> Result<Scenario, Error> {
+    fn scenario(text: &str) -> Result<Case, Error> {
         let mut builder = testing::builder();
         builder.set_value(KEY, text.into())?;
         builder.finish()
     }
 
     /// The latency from one region to another in ms.
-    fn latency(scenario: &Scenario, from: &str, to: &str) -> f64 {
+    fn latency(scenario: &Case, from: &str, to: &str) -> f64 {
         let index = |name| scenario.zones.iter().position(|zone| zone.name == name).expect(name);
         scenario.network_between(index(from), index(to)).latency.as_secs_f64() * 1e3
     }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use rumormill_protocol::{Error, mix};
 
-use crate::{Clock, Scenario};
+use crate::Case;
 
 /// The fewest runs that give a useful standard deviation.
 const REPETITIONS: u64 = 3;
@@ -13,17 +13,17 @@ const REPETITIONS: u64 = 3;
 const REPEATED_NODES_MAX: usize = 300;
 const REPEATED_DURATION_MAX: Duration = Duration::from_secs(300);
 
-impl Scenario {
+impl Case {
     /// The number of runs. The default is three for a small simulated or stepped cluster, otherwise one.
     pub fn repetition_count(&self) -> u64 {
-        let is_cheap = self.clock() != Some(Clock::Real)
+        let is_cheap = !self.mode().is_real_time()
             && self.cluster.nodes <= REPEATED_NODES_MAX
             && self.phases.measure <= REPEATED_DURATION_MAX;
         self.repetitions.unwrap_or(if is_cheap { REPETITIONS } else { 1 })
     }
 
     /// The seed for a 0-based repetition. All sweep points share the same sequence of seeds.
-    pub const fn seed_of_repetition(&self, number: u64) -> u64 {
+    pub fn seed_of_repetition(&self, number: u64) -> u64 {
         // Drop one bit, because TOML integers are signed.
         if number == 0 { self.run.seed } else { mix(mix(self.run.seed) ^ number) >> 1 }
     }
@@ -33,11 +33,9 @@ impl Scenario {
     /// # Errors
     /// If this seed makes more nodes leave than are available.
     pub fn repetition(&self, number: u64) -> Result<Self, Error> {
-        let mut scenario = self.clone();
-        if number > 0 {
-            scenario.run.seed = self.seed_of_repetition(number);
-            scenario.update_plan()?;
+        if number == 0 {
+            return Ok(self.clone());
         }
-        Ok(scenario)
+        self.derive(|scenario| scenario.run.seed = self.seed_of_repetition(number))
     }
 }

@@ -6,7 +6,7 @@ use humantime::format_duration;
 use rumormill_protocol::Error;
 
 use crate::{
-    Boot, FaultKind, NodeSelector, Scenario, group,
+    BackendKind, Boot, Case, FaultKind, NodeSelector, Scenario, group,
     limits::{JOINING_NODES_MAX, KEYS_PER_NODE_MAX, STATE_BYTES_MAX},
 };
 
@@ -18,20 +18,49 @@ const PROPOSALS_MAX: f64 = 1e4;
 /// Limit on writes in a run with hot keys, because the recorder compares them pairwise.
 const HOT_KEY_WRITES_MAX: f64 = 20_000.0;
 
-/// Checks the scenario and plans its faults, joins and leaves.
-pub(super) fn check(scenario: &mut Scenario) -> Result<(), Error> {
+/// Checks what planning assumes.
+pub(super) fn check(scenario: &Scenario) -> Result<(), Error> {
     reject_real_downlinks(scenario)?;
     cluster(scenario)?;
     scenario.check_zones()?;
-    scenario.check_clock()?;
     network(scenario)?;
     workload(scenario)?;
     churn(scenario)?;
-    faults::check(scenario)?;
-    scenario.check_trace_duration()?;
+    faults::check(scenario)
+}
 
-    // Planning assumes the checks above, and the remaining ones need the plan.
-    scenario.update_plan()?;
+/// Checks the limits on what the user's phases add up to. A longer warm-up or load step may exceed them.
+pub(super) fn check_totals(scenario: &Scenario) -> Result<(), Error> {
+    let proposals = scenario.workload.proposals_per_second * scenario.phases.measure.as_secs_f64();
+    if proposals > PROPOSALS_MAX {
+        let rate = scenario.workload.proposals_per_second;
+        let problem =
+            format!("is {rate}, which adds up to {proposals:.0} proposals (the maximum is {PROPOSALS_MAX})");
+        return conflict("workload.proposals_per_second", problem, "lower it, or shorten `phases.measure`");
+    }
+
+    let fixed = scenario.fixed_writes().count;
+    if fixed as f64 > FIXED_WRITES_MAX {
+        let problem = format!("adds up to {fixed} writes (the maximum is {FIXED_WRITES_MAX})");
+        return conflict("write.count", problem, "lower it, or remove some `[[write]]` entries");
+    }
+
+    let all = scenario.random_write_count() + fixed as f64;
+    if scenario.workload.hot_keys > 0 && all > HOT_KEY_WRITES_MAX {
+        let problem = format!(
+            "is {}, which limits the run to {HOT_KEY_WRITES_MAX} writes, but it has {all:.0}",
+            scenario.workload.hot_keys
+        );
+        let hint = "set it to 0, lower `workload.writes_per_second`, or shorten `phases.warm_up` or \
+            `phases.measure`";
+        return conflict("workload.hot_keys", problem, hint);
+    }
+
+    scenario.check_trace_duration()
+}
+
+/// Checks what depends on the plan.
+pub(super) fn check_planned(scenario: &Case) -> Result<(), Error> {
     faults::check_planned(scenario)?;
     state(scenario)
 }
@@ -52,10 +81,10 @@ fn cluster(scenario: &Scenario) -> Result<(), Error> {
     scenario.check_seeds()
 }
 
-fn state(scenario: &Scenario) -> Result<(), Error> {
+fn state(scenario: &Case) -> Result<(), Error> {
     let cluster = &scenario.cluster;
     let nodes = scenario.total_nodes();
-    if scenario.node.capabilities.writes_are_events || scenario.traced_workload().is_some() {
+    if scenario.subject().writes_are_events || scenario.traced_workload().is_some() {
         return Ok(());
     }
 
@@ -160,35 +189,11 @@ fn workload(scenario: &Scenario) -> Result<(), Error> {
         );
     }
 
-    let proposals = scenario.workload.proposals_per_second * scenario.phases.measure.as_secs_f64();
-    if proposals > PROPOSALS_MAX {
-        let rate = scenario.workload.proposals_per_second;
-        let problem =
-            format!("is {rate}, which adds up to {proposals:.0} proposals (the maximum is {PROPOSALS_MAX})");
-        return conflict("workload.proposals_per_second", problem, "lower it, or shorten `phases.measure`");
-    }
     if scenario.workload.proposers > scenario.cluster.nodes {
         let proposers = scenario.workload.proposers;
         let nodes = scenario.cluster.nodes;
         let problem = format!("is {proposers}, but there are only {nodes} nodes");
         return conflict("workload.proposers", problem, "lower it, or raise `cluster.nodes`");
-    }
-
-    let fixed = scenario.fixed_writes().count;
-    if fixed as f64 > FIXED_WRITES_MAX {
-        let problem = format!("adds up to {fixed} writes (the maximum is {FIXED_WRITES_MAX})");
-        return conflict("write.count", problem, "lower it, or remove some `[[write]]` entries");
-    }
-
-    let all = scenario.random_write_count() + fixed as f64;
-    if scenario.workload.hot_keys > 0 && all > HOT_KEY_WRITES_MAX {
-        let problem = format!(
-            "is {}, which limits the run to {HOT_KEY_WRITES_MAX} writes, but it has {all:.0}",
-            scenario.workload.hot_keys
-        );
-        let hint = "set it to 0, lower `workload.writes_per_second`, or shorten `phases.warm_up` or \
-            `phases.measure`";
-        return conflict("workload.hot_keys", problem, hint);
     }
 
     Ok(())
@@ -237,7 +242,7 @@ fn reject_real_downlinks(scenario: &Scenario) -> Result<(), Error> {
         return Ok(());
     };
 
-    if scenario.run.on.has_virtual_time() {
+    if scenario.run.on == BackendKind::Sim {
         return Ok(());
     }
     let hint = "remove the key, or simulate the scenario, as in `run --on sim`";

@@ -9,7 +9,7 @@ use rumormill_protocol::{
 use schemars::Schema;
 use toml::Value;
 
-use crate::{Boot, NodeSelector, Scenario};
+use crate::{Boot, Case, NodeSelector, Scenario};
 
 pub(crate) const KEY: &str = "cluster.seeds";
 
@@ -94,7 +94,9 @@ impl Scenario {
             Seeds::Listed(nodes) => nodes.contains(&node),
         }
     }
+}
 
+impl Case {
     /// The number of default seeds, if one fault restarts them all so that other nodes take over their role.
     /// Explicitly listed seeds are never replaced.
     pub fn replaced_seeds(&self) -> Option<u64> {
@@ -106,7 +108,6 @@ impl Scenario {
         (count > 1 && all_stop).then_some(count as u64)
     }
 }
-
 #[cfg(test)]
 mod tests {
     use expect_test::expect;

@@ -10,7 +10,7 @@ use humantime::format_duration;
 use rand::seq::SliceRandom;
 use rumormill_protocol::{Error, NodeId, Random, RandomStream, derive_seed, rank, seeded_rng};
 
-use crate::{Boot, Fault, FaultKind, FaultPlan, NodeSelector, PlannedFault, Scenario};
+use crate::{Boot, Case, Fault, FaultKind, FaultPlan, NodeSelector, PlannedFault};
 
 const TRACE_HINT: &str = "put the event in the trace, or add listeners to target with `--nodes`";
 
@@ -24,12 +24,12 @@ const TRACE_HINT: &str = "put the event in the trace, or add listeners to target
 /// - If only some nodes write, faults that stop nodes spare one writer in the same way.
 /// - A `join_storm` allocates IDs after those of the initial nodes.
 /// - The events of a trace, `traced`, take precedence.
-pub(crate) fn select(scenario: &Scenario, traced: &FaultPlan) -> Result<Vec<PlannedFault>, Error> {
-    if scenario.faults.is_empty() && traced.faults.is_empty() {
+pub(crate) fn select(case: &Case, traced: &FaultPlan) -> Result<Vec<PlannedFault>, Error> {
+    if case.faults.is_empty() && traced.faults.is_empty() {
         return Ok(Vec::new());
     }
 
-    let mut selection = Selection::new(scenario);
+    let mut selection = Selection::new(case);
     selection.planned.extend(traced.faults.iter().map(|fault| (usize::MAX, fault.clone())));
     for node in traced.stopped_nodes() {
         selection.survivors.remove(&node);
@@ -46,7 +46,7 @@ pub(crate) fn select(scenario: &Scenario, traced: &FaultPlan) -> Result<Vec<Plan
 
 /// The faults planned so far, and the nodes still available.
 struct Selection<'a> {
-    scenario: &'a Scenario,
+    case: &'a Case,
     random: Random,
     /// The planned faults, each with its index in the scenario.
     planned: Vec<(usize, PlannedFault)>,
@@ -59,11 +59,11 @@ struct Selection<'a> {
 }
 
 impl<'a> Selection<'a> {
-    fn new(scenario: &'a Scenario) -> Self {
-        let all: BTreeSet<_> = (0..scenario.cluster.nodes as u32).map(NodeId).collect();
+    fn new(case: &'a Case) -> Self {
+        let all: BTreeSet<_> = (0..case.cluster.nodes as u32).map(NodeId).collect();
         Self {
-            scenario,
-            random: seeded_rng(derive_seed(scenario.run.seed, RandomStream::Faults, None)),
+            case,
+            random: seeded_rng(derive_seed(case.run.seed, RandomStream::Faults, None)),
             planned: Vec::new(),
             stoppable_nodes: all.clone(),
             survivors: all.clone(),
@@ -73,7 +73,7 @@ impl<'a> Selection<'a> {
 
     /// The faults that stop nodes, or all others, with their indexes.
     fn faults(&self, stop_nodes: bool) -> Vec<(usize, &'a Fault)> {
-        let faults = self.scenario.faults.iter().enumerate();
+        let faults = self.case.faults.iter().enumerate();
         faults.filter(|(_, fault)| fault.kind.stops_nodes() == stop_nodes).collect()
     }
 
@@ -89,7 +89,7 @@ impl<'a> Selection<'a> {
 
         // Plan the most constrained fault first, so that running out of nodes doesn't depend on the seed.
         stops.sort_by_cached_key(|(index, fault)| {
-            let spared = spared_nodes(self.scenario, fault);
+            let spared = spared_nodes(self.case, fault);
             (self.stoppable_nodes.len() - spared.intersection(&self.stoppable_nodes).count(), *index)
         });
 
@@ -99,13 +99,13 @@ impl<'a> Selection<'a> {
             } else if let Some(nodes) = fault.listed_nodes() {
                 nodes
             } else {
-                let spared = spared_nodes(self.scenario, fault);
+                let spared = spared_nodes(self.case, fault);
                 let free = self.stoppable_nodes.difference(&spared).copied().collect();
-                draw(self.scenario, fault, &free, &self.all, &mut self.random)?
+                draw(self.case, fault, &free, &self.all, &mut self.random)?
             };
 
             if let Some(node) =
-                self.scenario.nodes_needed_by_trace(fault.at).find(|node| nodes.binary_search(node).is_ok())
+                self.case.nodes_needed_by_trace(fault.at).find(|node| nodes.binary_search(node).is_ok())
             {
                 let problem = format!("stops node {}, which the trace still needs", node.0);
                 return Err(Error::conflict("fault.nodes", problem, TRACE_HINT));
@@ -143,7 +143,7 @@ impl<'a> Selection<'a> {
         for (index, fault) in self.faults(false) {
             let nodes = if fault.kind == FaultKind::JoinStorm {
                 let first = next_new;
-                next_new += fault.nodes.count(self.scenario.cluster.nodes) as u32;
+                next_new += fault.nodes.count(self.case.cluster.nodes) as u32;
                 (first..next_new).map(NodeId).collect()
             } else if let Some(nodes) = fault.listed_nodes() {
                 nodes
@@ -194,7 +194,7 @@ impl<'a> Selection<'a> {
             }
         }
 
-        draw(self.scenario, fault, &free, &preferred, &mut self.random)
+        draw(self.case, fault, &free, &preferred, &mut self.random)
     }
 
     fn plan(&mut self, index: usize, fault: &Fault, nodes: Vec<NodeId>) {
@@ -205,16 +205,16 @@ impl<'a> Selection<'a> {
 
 /// Draws a sorted sample from `free`, using nodes outside `preferred` only when necessary.
 fn draw(
-    scenario: &Scenario,
+    case: &Case,
     fault: &Fault,
     free: &BTreeSet<NodeId>,
     preferred: &BTreeSet<NodeId>,
     random: &mut Random,
 ) -> Result<Vec<NodeId>, Error> {
-    let needs_seeds = scenario.cluster.boot == Boot::Join || fault.restarts();
-    let requested = fault.nodes.count(scenario.cluster.nodes);
+    let needs_seeds = case.cluster.boot == Boot::Join || fault.restarts();
+    let requested = fault.nodes.count(case.cluster.nodes);
     let left = free.len();
-    if requested > left && scenario.workload.trace.is_some() {
+    if requested > left && case.workload.trace.is_some() {
         let problem =
             format!("is {requested} for a `{}`, but the trace leaves only {left} available", fault.kind);
         return Err(Error::conflict("fault.nodes", problem, TRACE_HINT));
@@ -223,8 +223,8 @@ fn draw(
         return Err(shortage(fault, requested, left));
     }
 
-    let writer = if fault.kind.stops_nodes() { scenario.protected_writer() } else { None };
-    let is_needed = |id: NodeId| needs_seeds && scenario.is_seed(id) || writer == Some(id);
+    let writer = if fault.kind.stops_nodes() { case.protected_writer() } else { None };
+    let is_needed = |id: NodeId| needs_seeds && case.is_seed(id) || writer == Some(id);
     let (mut first, mut rest): (Vec<_>, Vec<_>) =
         free.iter().partition(|id| preferred.contains(id) && !is_needed(**id));
 
@@ -237,21 +237,19 @@ fn draw(
 
 /// The nodes that this fault must not stop: explicit targets of an overlapping `pause` or `block` fault, and
 /// nodes with a later `[[write]]` or events in the trace.
-fn spared_nodes(scenario: &Scenario, fault: &Fault) -> BTreeSet<NodeId> {
+fn spared_nodes(case: &Case, fault: &Fault) -> BTreeSet<NodeId> {
     let down = fault.span();
     let until = down.end.saturating_add(fault.over);
 
-    let mut spared: BTreeSet<_> = scenario.nodes_needed_by_trace(fault.at).collect();
-    for other in scenario.faults.iter().filter(|other| other.kind.suspends_nodes()) {
+    let mut spared: BTreeSet<_> = case.nodes_needed_by_trace(fault.at).collect();
+    for other in case.faults.iter().filter(|other| other.kind.suspends_nodes()) {
         let needed = other.required_uptime();
         if needed.start < until && down.start < needed.end {
             spared.extend(other.nodes.listed_ids().unwrap_or_default());
         }
     }
 
-    for write in
-        scenario.writes.iter().filter(|write| down.start <= scenario.phases.fault_lead_time + write.at)
-    {
+    for write in case.writes.iter().filter(|write| down.start <= case.phases.fault_lead_time + write.at) {
         spared.extend(write.node);
     }
     spared
@@ -293,9 +291,9 @@ mod tests {
     use rumormill_protocol::rank;
 
     use super::*;
-    use crate::testing;
+    use crate::{Case, testing};
 
-    fn scenario(seed: u32, settings: &[&str], faults: &str) -> Scenario {
+    fn scenario(seed: u32, settings: &[&str], faults: &str) -> Case {
         let mut builder = testing::builder();
         builder.overlay(faults).expect("valid faults");
         for setting in settings {

@@ -11,7 +11,7 @@ pub(crate) mod workload;
 use std::{collections::BTreeMap, time::Duration};
 
 use rumormill_protocol::{
-    Error, ZONES_MAX,
+    Subject, ZONES_MAX,
     settings::{As, Integer},
 };
 use schemars::JsonSchema;
@@ -20,9 +20,9 @@ use smart_default::SmartDefault;
 use toml::Table;
 
 use crate::{
-    BackendKind, Boot, Clock, ClusterSettings, Fault, FaultPlan, Fidelity, FixedWrites, Group,
-    NetworkSettings, Phases, ProtocolSettings, RUMORMILL, WorkloadSettings, WriteStage, Zone, matrix,
-    name::Name, paths, topology::Topology, trace, workload::sizes,
+    BackendKind, Boot, Clock, ClusterSettings, Fault, Fidelity, FixedWrites, Group, NetworkSettings, Phases,
+    ProtocolSettings, RUMORMILL, WorkloadSettings, WriteStage, Zone, matrix, name::Name, paths,
+    topology::Topology, trace, workload::sizes,
 };
 
 /// The cluster, network, workload and faults of a benchmark.
@@ -85,13 +85,6 @@ pub struct Scenario {
     #[serde(rename = "fault")]
     #[schemars(extend("x-example" = r#"[{at = "5s", kind = "crash", nodes = 1}]"#))]
     pub faults: Vec<Fault>,
-
-    /// Whether `phases.warm_up` is final. Otherwise a command may lengthen it to suit the sync strategy.
-    #[serde(skip)]
-    pub has_fixed_warm_up: bool,
-    /// The schedule of faults and churn. Call [`update_plan`](Self::update_plan) after changing either.
-    #[serde(skip)]
-    pub plan: FaultPlan,
 }
 
 /// The top-level settings in a scenario file.
@@ -103,42 +96,42 @@ pub struct RunSettings {
     #[serde(with = "Integer::<0, { usize::MAX / 2 }, u64>")]
     pub seed: u64,
     /// Backend that runs the nodes.
-    pub on: BackendKind,
+    pub(crate) on: BackendKind,
     /// Level of detail in a simulation.
     #[default(Fidelity::Auto)]
-    pub fidelity: Fidelity,
+    pub(crate) fidelity: Fidelity,
     /// Clock that drives real nodes. `load`, external programs, and multi-host or multi-process runs always
     /// use real time.
     #[default(Clock::Stepped)]
-    pub clock: Clock,
+    pub(crate) clock: Clock,
 }
 
 impl Scenario {
-    /// Reselects the writers and rebuilds the schedule of faults and churn.
-    ///
-    /// # Errors
-    /// If there are too few nodes.
-    pub fn update_plan(&mut self) -> Result<(), Error> {
-        self.select_writers()?;
-        self.plan = FaultPlan::new(self)?;
-        Ok(())
+    /// The code under test.
+    pub const fn subject(&self) -> &Subject {
+        &self.node.subject
+    }
+
+    /// The code under test as each group configures it, and then as the other nodes do.
+    pub fn subjects(&self) -> impl Iterator<Item = &Subject> {
+        self.groups.iter().map(|group| &group.node.subject).chain([self.subject()])
     }
 
     /// How long the workload is assumed to have run before the boot, or `None` if nodes start without a history.
     pub fn assumed_age(&self) -> Option<Duration> {
-        let has_history = self.node.capabilities.preloads_write_history && self.cluster.boot == Boot::Warm;
+        let has_history = self.subject().preloads_write_history && self.cluster.boot == Boot::Warm;
         let recorded = self.traced_workload().and_then(|trace| trace.outline.age);
         has_history.then(|| self.cluster.age.min(recorded.unwrap_or(Duration::MAX)))
-    }
-
-    /// The total node count, including nodes that join later.
-    pub const fn total_nodes(&self) -> usize {
-        self.plan.nodes
     }
 
     /// Serializes the scenario as TOML from which the builder creates an equal scenario.
     pub fn to_toml(&self) -> String {
         self.to_table().to_string()
+    }
+
+    /// Like [`to_toml`](Self::to_toml), without the keys that apply to all runs together.
+    pub fn to_toml_of_run(&self) -> String {
+        Self { thresholds: Vec::new(), repetitions: None, ..self.clone() }.to_toml()
     }
 
     pub(crate) fn to_table(&self) -> Table {
@@ -151,10 +144,9 @@ impl Scenario {
             // Sizes come from the values file, and setting them too would be an error.
             (sizes::VALUE_BYTES, self.workload.values.file().is_some()),
             (sizes::WRITE_BYTES, self.workload.values.file().is_some()),
-            // These defaults must still adapt if the file is run on another backend or strategy.
-            ("clock", self.clock().is_none()),
-            ("network.latency", self.clock().is_some() && self.network.latency.is_zero()),
-            ("phases.warm_up", !self.has_fixed_warm_up),
+            // These defaults must still adapt if the file is run on another backend.
+            ("clock", self.run.on == BackendKind::Sim),
+            ("network.latency", self.run.on != BackendKind::Sim && self.network.latency.is_zero()),
         ] {
             if is_omitted {
                 paths::take(&mut table, path);

@@ -129,7 +129,7 @@ mod tests {
 
     use super::*;
     use crate::{
-        ScenarioBuilder,
+        Case, ScenarioBuilder,
         testing::{self, protocols},
     };
 
@@ -140,7 +140,7 @@ mod tests {
             { duration = "2s", writes_per_second = 500 },
         ]"#;
 
-    fn scenario(layers: &[&str]) -> Result<Scenario, Error> {
+    fn scenario(layers: &[&str]) -> Result<Case, Error> {
         let mut builder = ScenarioBuilder::new(protocols());
         for layer in layers {
             builder.overlay(layer)?;
@@ -164,7 +164,7 @@ mod tests {
             builder.set(&format!("phases.measure={measure}s")).expect("a valid setting");
             builder.set("stage.1.writes_per_second=5").expect("a valid setting");
 
-            let stages = builder.finish().ok().map(|scenario| scenario.stages);
+            let stages = builder.finish().ok().map(|scenario| scenario.stages.clone());
             assert_eq!(stages.map(|stages| [0, 1].map(|index| stages[index].duration.as_secs())), expected);
         }
     }

@@ -53,6 +53,6 @@ pub(crate) fn unknown_key(error: &Error) -> (&str, &str) {
 }
 
 /// The point of a case, such as `cluster.nodes=100, node.fanout=3`.
-pub(crate) fn name(case: &crate::Case) -> String {
-    Vec::from_iter(case.point.iter().map(|(key, value)| format!("{key}={value}"))).join(", ")
+pub(crate) fn name(point: &[(String, String)]) -> String {
+    Vec::from_iter(point.iter().map(|(key, value)| format!("{key}={value}"))).join(", ")
 }

@@ -63,9 +63,9 @@ mod tests {
     use rumormill_protocol::Error;
 
     use super::*;
-    use crate::{Scenario, testing};
+    use crate::{Case, testing};
 
-    fn scenario(settings: &[&str]) -> Result<Scenario, Error> {
+    fn scenario(settings: &[&str]) -> Result<Case, Error> {
         let mut builder = testing::builder();
         settings.iter().try_for_each(|setting| builder.set(setting))?;
         builder.finish()

@@ -1,8 +1,10 @@
 //! Detects non-default settings that have no effect, for the `settings-without-effect` warning.
 
+use rumormill_protocol::Features;
+
 use crate::{
-    Boot, DeclaredProtocol, FaultKind, FaultSettings, HostState, Owners, PlannedFault, ProtocolSettings,
-    Protocols, Scenario,
+    Boot, Case, DeclaredProtocol, FaultKind, FaultSettings, HostState, Mode, Owners, PlannedFault,
+    ProtocolSettings, Protocols,
     differences::{self, pairs},
     paths, preset,
     protocols::PRESET,
@@ -13,28 +15,28 @@ use crate::{
 /// Lists the keys that the scenario changes to no effect. `behave_the_same` reports whether two node
 /// configurations are equivalent.
 pub fn unused_keys(
-    scenario: &Scenario,
+    case: &Case,
     protocols: &Protocols,
     behave_the_same: impl Fn(&ProtocolSettings, &ProtocolSettings) -> bool,
 ) -> Vec<String> {
-    let mut unused = changed_but_unused(scenario, protocols);
+    let mut unused = changed_but_unused(case, protocols);
 
-    let protocol = protocols.find(&scenario.protocol).expect("the scenario is valid");
-    let explicit = &scenario.node.explicit;
-    if replaces_preset(protocol, &scenario.node) {
+    let protocol = protocols.find(&case.protocol).expect("the scenario is valid");
+    let explicit = &case.node.explicit;
+    if replaces_preset(protocol, &case.node) {
         unused.push(format!("node.{PRESET}"));
     }
 
     for name in explicit.keys() {
         // A group inherits the keys that it doesn't set.
-        let inheriting_groups = scenario.groups.iter().filter(|group| !group.set.contains_key(name));
-        let mut users = inheriting_groups.map(|group| &group.node).chain([&scenario.node]);
+        let inheriting_groups = case.groups.iter().filter(|group| !group.set.contains_key(name));
+        let mut users = inheriting_groups.map(|group| &group.node).chain([&case.node]);
         if users.all(|node| is_ignored(protocol, node, name, &behave_the_same)) {
             unused.push(paths::join("node", name));
         }
     }
 
-    for group in &scenario.groups {
+    for group in &case.groups {
         for name in group.set.keys() {
             let key = paths::join("group.node", name);
             if is_ignored(protocol, &group.node, name, &behave_the_same) && !unused.contains(&key) {
@@ -43,21 +45,21 @@ pub fn unused_keys(
         }
     }
 
-    unused.extend(unused_fault_keys(scenario));
+    unused.extend(unused_fault_keys(case));
     unused
 }
 
 /// The `[[fault]]` keys that real nodes ignore.
-fn unused_fault_keys(scenario: &Scenario) -> Vec<String> {
+fn unused_fault_keys(case: &Case) -> Vec<String> {
     let mut unused = Vec::new();
     let default_drain = FaultSettings::default().drain_per_packet;
-    if scenario.faults.iter().any(|fault| fault.settings.drain_per_packet != default_drain) {
+    if case.faults.iter().any(|fault| fault.settings.drain_per_packet != default_drain) {
         unused.push("fault.drain_per_packet".to_owned());
     }
-    if scenario.faults.iter().any(|fault| fault.settings.host == HostState::Up) {
+    if case.faults.iter().any(|fault| fault.settings.host == HostState::Up) {
         unused.push("fault.host".to_owned());
     }
-    unused.retain(|key| !is_used(scenario, key));
+    unused.retain(|key| !is_used(case, key));
     unused
 }
 
@@ -101,10 +103,10 @@ fn replaces_preset(protocol: &DeclaredProtocol, node: &ProtocolSettings) -> bool
 }
 
 /// The unused keys outside `[node]` and lists.
-fn changed_but_unused(scenario: &Scenario, protocols: &Protocols) -> Vec<String> {
-    let defaults = pairs(&differences::defaults(scenario, protocols));
-    let mut settings = pairs(&scenario.to_table());
-    settings.retain(|setting| !is_used(scenario, &setting.0) && !defaults.contains(setting));
+fn changed_but_unused(case: &Case, protocols: &Protocols) -> Vec<String> {
+    let defaults = pairs(&differences::defaults(case, protocols));
+    let mut settings = pairs(&case.to_table());
+    settings.retain(|setting| !is_used(case, &setting.0) && !defaults.contains(setting));
     settings.into_iter().filter(|setting| !is_built_in_data(setting)).map(|(path, _)| path).collect()
 }
 
@@ -117,61 +119,55 @@ fn is_built_in_data(setting: &(String, String)) -> bool {
 }
 
 /// Whether the scenario uses the feature that a key belongs to.
-pub fn is_used(scenario: &Scenario, path: &str) -> bool {
-    let workload = &scenario.workload;
-    let capabilities = &scenario.node.capabilities;
-    let writes = scenario.has_writes();
-    let has_state = !capabilities.writes_are_events;
-    let has_values = has_state && scenario.cluster.keys_per_node > 0;
-    let has_generated_values =
-        scenario.traced_workload().is_none_or(|trace| trace.outline.has_generated_values);
+pub fn is_used(case: &Case, path: &str) -> bool {
+    let workload = &case.workload;
+    let subject = case.subject();
+    let writes = case.has_writes();
+    let has_state = !subject.writes_are_events;
+    let has_values = has_state && case.cluster.keys_per_node > 0;
+    let has_generated_values = case.traced_workload().is_none_or(|trace| trace.outline.has_generated_values);
     // Either size may have been derived from the other.
-    let has_one_size = scenario.cluster.value_bytes == workload.write_bytes;
+    let has_one_size = case.cluster.value_bytes == workload.write_bytes;
 
     let path = paths::without_index(path);
     match (paths::parent(&path), paths::last(&path)) {
-        ("", "clock") => scenario.clock().is_some(),
+        ("", "clock") => !case.mode().is_simulated(),
         // A host that stays up differs only in how it answers TCP.
-        ("fault", "host") => scenario.run.on.has_virtual_time() || scenario.run.on.has_host_tcp(),
+        ("fault", "host") => case.mode().is_simulated() || case.mode() == Mode::Programs,
         ("", "fidelity") | ("fault", "drain_per_packet") | ("cluster", "cpu_per_packet") => {
-            scenario.run.on.has_virtual_time()
+            case.mode().is_simulated()
         }
-        ("cluster", "seeds") => has_joins(scenario) || rejoins(scenario) || capabilities.gossips_with_seeds,
+        ("cluster", "seeds") => has_joins(case) || subject.uses_seeds,
 
         ("cluster", "keys_per_node" | "state_bytes" | "constant_bytes" | "owners") => has_state,
-        ("cluster", "value_bytes") => has_values || has_one_size && scenario.uses_write_bytes(),
-        ("cluster", "age") => scenario.assumed_age().is_some(),
-        ("network", "latency") => !scenario.has_all_latencies(),
-        ("network", "loss_burst") => scenario.network.loss > 0.0,
-        ("network", "real_loss_max") => scenario.run.on.has_hosts(),
-        ("network", "congestion_control") => scenario.run.on.has_host_tcp(),
-        ("workload", "write_bytes") => scenario.uses_write_bytes() || has_one_size && has_values,
-        ("workload", "burst_interval" | "round_robin") => scenario.peak_writes_per_second() > 0.0,
+        ("cluster", "value_bytes") => has_values || has_one_size && case.uses_write_bytes(),
+        ("cluster", "age") => case.assumed_age().is_some(),
+        ("network", "latency") => !case.has_all_latencies(),
+        ("network", "loss_burst") => case.network.loss > 0.0,
+        ("network", "real_loss_max") => case.mode() == Mode::Hosts,
+        ("network", "congestion_control") => case.mode() == Mode::Programs,
+        ("workload", "write_bytes") => case.uses_write_bytes() || has_one_size && has_values,
+        ("workload", "burst_interval" | "round_robin") => case.peak_writes_per_second() > 0.0,
         ("workload", "values") => has_generated_values && (writes || has_values),
         ("workload", "change") => has_generated_values && writes,
-        ("workload", "writers") => {
-            writes || scenario.cluster.owners == Owners::Writers || !scenario.is_stable()
-        }
+        ("workload", "writers") => writes || case.cluster.owners == Owners::Writers || !case.is_stable(),
         ("workload", "delete_fraction" | "hot_keys") => writes,
         ("workload", "hot_fraction") => writes && workload.hot_keys > 0,
-        ("workload", "proposers") => capabilities.has_consensus && workload.proposals_per_second > 0.0,
-        ("phases", "fault_lead_time") => !scenario.faults.is_empty(),
+        ("workload", "proposers") => {
+            subject.supports.contains(Features::PROPOSALS) && workload.proposals_per_second > 0.0
+        }
+        ("phases", "fault_lead_time") => !case.faults.is_empty(),
         _ => true,
     }
 }
 
-/// Whether members periodically rejoin through the seed nodes.
-fn rejoins(scenario: &Scenario) -> bool {
-    scenario.node.values.get("rejoin_interval").is_some_and(|interval| interval.as_str() != Some("0s"))
-}
-
 /// Whether any node joins through seed nodes.
-fn has_joins(scenario: &Scenario) -> bool {
+fn has_joins(case: &Case) -> bool {
     let joins = |fault: &PlannedFault| fault.restarts() || fault.kind == FaultKind::JoinStorm;
-    scenario.cluster.boot == Boot::Join
-        || scenario.workload.joins_per_second > 0.0
-        || !scenario.plan.joins.is_empty()
-        || scenario.plan.faults.iter().any(joins)
+    case.cluster.boot == Boot::Join
+        || case.workload.joins_per_second > 0.0
+        || !case.plan.joins.is_empty()
+        || case.plan.faults.iter().any(joins)
 }
 
 #[cfg(test)]

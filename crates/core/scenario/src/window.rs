@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use rumormill_protocol::{
     parse_duration,
-    settings::{DAY, DurationIn, Syntax, value_schema},
+    settings::{DAY, DurationIn, SYNC_INTERVAL, Syntax, value_schema},
 };
 use schemars::Schema;
 use toml::Value;
@@ -57,7 +57,7 @@ impl Scenario {
         }
 
         let sync_interval =
-            self.node.values.get("sync_interval").and_then(|value| parse_duration(value.as_str()?).ok());
+            self.node.values.get(SYNC_INTERVAL).and_then(|value| parse_duration(value.as_str()?).ok());
         window = window.max(sync_interval.unwrap_or_default());
 
         let burst_interval = self.workload.burst_interval;
@@ -85,9 +85,9 @@ mod tests {
             for _ in 0..2 {
                 let mut builder = testing::builder();
                 builder.overlay(&text).expect("valid keys");
-                let matrix = builder.into_matrix(crate::ScenarioBuilder::finish).expect("a valid scenario");
+                let matrix = builder.into_matrix(|_| Ok(())).expect("a valid scenario");
                 let seconds: Vec<_> =
-                    matrix.cases.iter().map(|point| point.scenario.phases.measure.as_secs()).collect();
+                    matrix.cases.iter().map(|point| point.phases.measure.as_secs()).collect();
                 assert_eq!(seconds, expected, "{text}");
                 text = matrix.to_toml();
             }

@@ -229,9 +229,9 @@ mod tests {
     fn a_matrix_varies_the_number_of_writes() {
         let mut builder = testing::builder();
         builder.overlay("write = [{at = \"1s\"}]\n[matrix]\n\"write.count\" = [2, 5]").expect("a matrix");
-        let matrix = builder.into_matrix(crate::ScenarioBuilder::finish).expect("a matrix");
-        let counts: Vec<_> = matrix.cases.iter().map(|point| point.scenario.writes[0].count).collect();
+        let matrix = builder.into_matrix(|_| Ok(())).expect("a matrix");
+        let counts: Vec<_> = matrix.cases.iter().map(|point| point.writes[0].count).collect();
         assert_eq!(counts, [2, 5]);
-        assert_eq!(testing::name(&matrix.cases[1]), "write.count=5");
+        assert_eq!(testing::name(&matrix.points[1]), "write.count=5");
     }
 }

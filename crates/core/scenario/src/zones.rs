@@ -12,7 +12,7 @@ use smart_default::SmartDefault;
 use toml::{Table, Value};
 
 use crate::{
-    NodeSelector, Rate, Scenario, Writer,
+    Case, NodeSelector, Rate, Scenario, Writer,
     name::Name,
     node_selector::{Amount, UnknownZone},
     settings::network::Delay,
@@ -157,14 +157,6 @@ impl Scenario {
         self.network_paths().map(|path| path.latency).min().unwrap_or_default()
     }
 
-    /// Maps each node ID to an index into [`zones`](Self::zones). Empty without zones.
-    ///
-    /// Zones are interleaved, which spreads the seed nodes across them. Nodes that join later are distributed
-    /// in the same proportions.
-    pub fn zone_of_nodes(&self) -> Vec<u8> {
-        self.zone_of_first(self.total_nodes())
-    }
-
     /// Like [`zone_of_nodes`](Self::zone_of_nodes), for the first `count` nodes. Safe to call before
     /// validation.
     fn zone_of_first(&self, count: usize) -> Vec<u8> {
@@ -302,12 +294,21 @@ fn sizes(zones: &[Zone], nodes: usize) -> Result<Vec<usize>, f64> {
     Ok(sizes)
 }
 
+impl Case {
+    /// Maps each node ID to an index into [`zones`](Self::zones). Empty without zones.
+    ///
+    /// Zones are interleaved, which spreads the seed nodes across them. Nodes that join later are distributed
+    /// in the same proportions.
+    pub fn zone_of_nodes(&self) -> Vec<u8> {
+        self.zone_of_first(self.total_nodes())
+    }
+}
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::testing;
 
-    fn scenario(settings: &[&str]) -> Result<Scenario, Error> {
+    fn scenario(settings: &[&str]) -> Result<Case, Error> {
         let mut builder = testing::builder();
         settings.iter().try_for_each(|setting| builder.set(setting))?;
         builder.finish()

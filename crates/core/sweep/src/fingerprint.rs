@@ -42,10 +42,10 @@ pub(crate) fn for_plan(plan: &Plan<'_>) -> Result<Vec<Hash>, Error> {
 /// The inputs of a run as text. The name, thresholds and repetitions don't affect its measurements.
 fn describe(run: PlannedRun<'_>) -> String {
     let variant = run.variant;
-    let mut scenario = variant.scenario.clone();
-    scenario.run.seed = scenario.seed_of_repetition(run.repetition);
-    let text =
-        Scenario { name: String::new(), thresholds: Vec::new(), repetitions: None, ..scenario }.to_toml();
+    let mut settings = Scenario::clone(&variant.case);
+    settings.name.clear();
+    settings.run.seed = variant.case.seed_of_repetition(run.repetition);
+    let text = settings.to_toml_of_run();
 
     format!("{text}{}\n{}\n{}", variant.name, variant.backend, variant.command().unwrap_or_default())
 }
@@ -55,7 +55,7 @@ fn describe(run: PlannedRun<'_>) -> String {
 fn code_files(run: PlannedRun<'_>) -> Vec<PathBuf> {
     let variant = run.variant;
     let mut words = variant.command().and_then(shlex::split).unwrap_or_default();
-    words.extend(variant.has_programs().then(|| variant.scenario.protocol.clone()));
+    words.extend(variant.has_programs().then(|| variant.case.protocol.clone()));
     words.into_iter().map(PathBuf::from).filter(|path| path.is_file()).collect()
 }
 

@@ -5,7 +5,7 @@ use std::path::Path;
 use rumormill_harness::{Registry, Variant};
 use rumormill_protocol::Error;
 use rumormill_results::{Invocation, RatioMetric, RatioVariants, SummaryBuilder, Threshold};
-use rumormill_scenario::Scenario;
+use rumormill_scenario::Case;
 
 use crate::{Destination, files::OverwritePolicy};
 
@@ -46,7 +46,7 @@ impl<'a> Plan<'a> {
     pub fn new(variants: &'a [Variant], file: String, registry: &'a Registry) -> Self {
         // All variants of a point use the same seeds, so one on the wall clock lowers the default for all.
         let repetitions = variants.iter().map(|variant| {
-            variant.peers(variants).map(|peer| peer.scenario.repetition_count()).min().unwrap_or(1)
+            variant.peers(variants).map(|peer| peer.case.repetition_count()).min().unwrap_or(1)
         });
 
         Self {
@@ -63,8 +63,8 @@ impl<'a> Plan<'a> {
     }
 
     /// The scenario of the first case.
-    pub fn scenario(&self) -> &Scenario {
-        &self.variants[0].scenario
+    pub fn case(&self) -> &Case {
+        &self.variants[0].case
     }
 
     /// The number of runs.
@@ -90,7 +90,7 @@ impl<'a> Plan<'a> {
     /// # Errors
     /// If it is unusable, or the runs would overwrite a file that isn't part of a saved result.
     pub fn claim(&self, requested: Option<&Path>, existing: OverwritePolicy) -> Result<Destination, Error> {
-        let destination = Destination::claim(&self.scenario().name, requested, existing)?;
+        let destination = Destination::claim(&self.case().name, requested, existing)?;
         let builder = self.builder();
         let variants = self.runs().into_iter().map(|run| run.variant);
         destination.reserve(builder.outline(), builder.outline().runs.iter().zip(variants))?;
@@ -102,16 +102,16 @@ impl<'a> Plan<'a> {
         let runs = self.runs().into_iter().map(|run| {
             (
                 run.variant.point.clone(),
-                run.variant.name.to_owned(),
-                run.variant.scenario.seed_of_repetition(run.repetition),
+                run.variant.name.clone(),
+                run.variant.case.seed_of_repetition(run.repetition),
             )
         });
 
-        let mut builder = SummaryBuilder::new(&self.scenario().name, self.invocation.clone(), runs);
+        let mut builder = SummaryBuilder::new(&self.case().name, self.invocation.clone(), runs);
         builder.thresholds.clone_from(&self.thresholds);
         builder.reference = self.reference;
         builder.is_simulated_by_default = self.is_simulated_by_default;
-        if self.variants.iter().all(|variant| variant.scenario.is_single_catch_up()) {
+        if self.variants.iter().all(|variant| variant.case.is_single_catch_up()) {
             builder.ratio_metric = RatioMetric::CatchUpBytes;
         }
         builder

@@ -80,9 +80,9 @@ struct Sweep<'a> {
     variants: &'a [Variant],
     builder: SummaryBuilder,
     finished_runs: usize,
-    measured_variants: BTreeSet<&'static str>,
+    measured_variants: BTreeSet<String>,
     /// The first error of each variant.
-    failures: BTreeMap<&'static str, Error>,
+    failures: BTreeMap<String, Error>,
     /// When backends are compared, the first seed's results by the index of their run.
     backends: BTreeMap<usize, Run>,
     /// `None` until the first checkpoint.
@@ -139,7 +139,7 @@ impl<'a> Sweep<'a> {
                 if !error.is_interrupted() {
                     self.builder.add_failure(run.index);
                 }
-                self.failures.entry(run.variant.name).or_insert(error);
+                self.failures.entry(run.variant.name.clone()).or_insert(error);
                 return Ok(());
             }
         };
@@ -160,7 +160,7 @@ impl<'a> Sweep<'a> {
 
     fn add(&mut self, run: PlannedRun<'_>, measurement: &Run) {
         self.finished_runs += usize::from(!measurement.verdict.unfinished);
-        self.measured_variants.insert(run.variant.name);
+        self.measured_variants.insert(run.variant.name.clone());
         if run.repetition == 0 {
             self.compare_backends(run, measurement);
         }
@@ -169,7 +169,7 @@ impl<'a> Sweep<'a> {
 
     /// Computes the differences between rows that only differ in their backend, once all of them have run.
     fn compare_backends(&mut self, run: PlannedRun<'_>, result: &Run) {
-        let Variant { name, point, scenario, .. } = run.variant;
+        let Variant { name, point, case, .. } = run.variant;
         let shared = point.without_backend();
         if shared == *point {
             return;
@@ -183,7 +183,7 @@ impl<'a> Sweep<'a> {
         let all = self.variants.iter().enumerate();
         let rows = all.filter(|(_, other)| other.name == *name && other.point.without_backend() == shared);
         if let Some(results) = rows.map(|(index, _)| self.backends.get(&index)).collect::<Option<Vec<_>>>() {
-            self.builder.add_differences(&differences(&results, scenario.node.capabilities.gossip_interval));
+            self.builder.add_differences(&differences(&results, case.subject().gossip_interval));
         }
     }
 }

@@ -18,7 +18,6 @@ use std::{
 use rumormill_harness::{LiveRun, Progress, comparison};
 use rumormill_protocol::Error;
 use rumormill_results::{Run, Statistic, VerdictStatus, metric};
-use rumormill_scenario::Clock;
 use tracing::{debug, info};
 
 use self::{
@@ -39,7 +38,7 @@ pub(crate) struct Task<'a> {
 
 impl Task<'_> {
     fn row_name(&self) -> String {
-        self.run.variant.point.row_name(self.run.variant.name)
+        self.run.variant.point.row_name(&self.run.variant.name)
     }
 
     /// `None` if the run needs the machine to itself.
@@ -56,10 +55,11 @@ impl Task<'_> {
     /// too crude to predict their duration.
     fn cost(&self) -> f64 {
         let variant = self.run.variant;
-        let seconds = variant.scenario.expected_duration().as_secs_f64();
-        match variant.scenario.clock() {
-            Some(Clock::Real) => seconds,
-            Some(Clock::Stepped) | None => seconds * variant.needs().cores.unwrap_or(1.0),
+        let seconds = variant.case.expected_duration().as_secs_f64();
+        if variant.case.mode().is_real_time() {
+            seconds
+        } else {
+            seconds * variant.needs().cores.unwrap_or(1.0)
         }
     }
 }
@@ -100,7 +100,7 @@ pub(crate) fn execute(
     let queue = Queue::new(shared, queue::limits(plan.jobs));
     let tracker = Tracker::new(tasks.iter().map(|task| (task.row_name(), task.cost())));
 
-    progress.log(&format!("{}: {}", plan.scenario().name, counted(tasks.len(), "run")));
+    progress.log(&format!("{}: {}", plan.case().name, counted(tasks.len(), "run")));
     comparison::warn(plan.variants, progress);
 
     let mut batch = Batch {
@@ -130,7 +130,7 @@ struct Batch<'a> {
     tracker: Tracker,
     progress: &'a mut dyn SweepProgress,
     on_end: &'a mut OnEnd<'a>,
-    failed_variants: BTreeSet<&'static str>,
+    failed_variants: BTreeSet<String>,
     /// Notices already shown, which every repetition would otherwise print again.
     notices: BTreeSet<String>,
     is_stopped: bool,
@@ -217,19 +217,19 @@ impl Batch<'_> {
     fn may_start(&self, position: usize) -> bool {
         !self.is_stopped
             && !self.progress.interrupted()
-            && !self.failed_variants.contains(self.tasks[position].run.variant.name)
+            && !self.failed_variants.contains(&self.tasks[position].run.variant.name)
     }
 
     fn begin_run(&mut self, position: usize) -> Weak<Mutex<LiveRun>> {
         let run = self.tasks[position].run;
         let row = self.tasks[position].row_name();
-        let seed = run.variant.scenario.seed_of_repetition(run.repetition);
-        self.progress.begin_run(run.variant.name, &format!("{row}, seed {seed}"))
+        let seed = run.variant.case.seed_of_repetition(run.repetition);
+        self.progress.begin_run(&run.variant.name, &format!("{row}, seed {seed}"))
     }
 
     fn announce(&mut self, position: usize) {
         self.progress.begin(
-            self.tasks[position].run.variant.name,
+            &self.tasks[position].run.variant.name,
             self.tracker.ended() + 1,
             self.tasks.len(),
         );
@@ -254,7 +254,7 @@ impl Batch<'_> {
                 self.progress.log(&line);
             }
         } else {
-            self.failed_variants.insert(task.run.variant.name);
+            self.failed_variants.insert(task.run.variant.name.clone());
         }
 
         if let Err(error) = (self.on_end)(task, result) {

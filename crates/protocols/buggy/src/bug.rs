@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use rumormill_protocol::{ProtocolCapabilities, Settings, choices, settings::Interval};
+use rumormill_protocol::{Settings, Subject, choices, settings::Interval};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use smart_default::SmartDefault;
@@ -95,8 +95,8 @@ pub(crate) struct HeartbeatSettings {
 }
 
 impl Settings for HeartbeatSettings {
-    fn capabilities(&self) -> ProtocolCapabilities {
+    fn subject(&self) -> Subject {
         let period = self.heartbeat_interval;
-        ProtocolCapabilities { period, gossip_interval: period, ..ProtocolCapabilities::default() }
+        Subject { period, gossip_interval: period, ..Subject::default() }
     }
 }

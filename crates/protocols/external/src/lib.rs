@@ -15,16 +15,19 @@ use std::{sync::Arc, time::Duration};
 
 pub use child::kill_all;
 use node::{LibraryConfig, LibraryNode};
-use process::Adapter;
 pub use process::Purpose;
+use process::{Adapter, Greeting};
 use rumormill_protocol::{
-    AnySpec, Configs, Declaration, ExternalDeclaration, Footprint, LIBRARY, MakeNode, NodeSetup, PoolConfig,
-    Protocol, ProtocolCapabilities, Settings, Transport, make_nodes,
+    AnySpec, Configs, Declaration, Footprint, MakeNode, NodeSetup, PoolConfig, Protocol, Settings, Subject,
+    SubjectKind, make_nodes,
 };
 use rumormill_protocol::{Error, settings::Interval};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use smart_default::SmartDefault;
+
+/// The protocol name of the first library.
+pub const LIBRARY: &str = "library";
 
 /// Returns whether the user has interrupted the run.
 pub type InterruptCheck = Arc<dyn Fn() -> bool + Send + Sync>;
@@ -41,14 +44,15 @@ pub struct LibrarySettings {
 }
 
 impl Settings for LibrarySettings {
-    fn capabilities(&self) -> ProtocolCapabilities {
-        ProtocolCapabilities {
+    fn subject(&self) -> Subject {
+        Subject {
             period: self.period,
             gossip_interval: self.period,
-            writes_are_events: true,
-            leave_time: ProtocolCapabilities::ASSUMED_LEAVE_TIME,
+            kind: SubjectKind::Library,
+            transport: Some(LibraryNode::TRANSPORT),
+            leave_time: Subject::ASSUMED_LEAVE_TIME,
             may_lose_writes: true,
-            ..ProtocolCapabilities::default()
+            ..Subject::default()
         }
     }
 }
@@ -62,7 +66,7 @@ pub fn all(commands: &[String], purpose: Purpose, interrupted: &InterruptCheck) 
     let mut libraries: Vec<Arc<dyn AnySpec>> = Vec::new();
     for (number, command) in (1..).zip(commands) {
         libraries.push(Arc::new(Library {
-            name: if number == 1 { LIBRARY } else { format!("{LIBRARY}-{number}").leak() },
+            name: if number == 1 { LIBRARY.to_owned() } else { format!("{LIBRARY}-{number}") },
             adapter: Adapter::probe(command, purpose, interrupted).into(),
         }));
     }
@@ -70,34 +74,26 @@ pub fn all(commands: &[String], purpose: Purpose, interrupted: &InterruptCheck) 
 }
 
 struct Library {
-    name: &'static str,
+    name: String,
     adapter: Arc<Adapter>,
 }
 
 impl AnySpec for Library {
-    fn name(&self) -> &'static str {
-        self.name
-    }
-
     fn declaration(&self) -> Declaration {
-        Declaration::new::<LibrarySettings>()
-    }
-
-    fn transport(&self) -> Transport {
-        LibraryNode::TRANSPORT
+        let Greeting { keeps_state, settings } = self.adapter.greeting.clone().unwrap_or_default();
+        let describe = move |subject| Subject { writes_are_events: !keeps_state, ..subject };
+        let mut declaration = Declaration::new::<LibrarySettings>(&self.name, describe);
+        declaration.text_keys.extend(settings.into_iter().map(|name| (name, None)));
+        declaration
     }
 
     fn command(&self) -> Option<&str> {
         Some(&self.adapter.command)
     }
 
-    fn external_declaration(&self) -> ExternalDeclaration {
-        self.adapter.declaration.clone().unwrap_or_default()
-    }
-
     fn limits(&self, setup: &NodeSetup) -> Result<PoolConfig, Error> {
-        if !setup.cluster.has_virtual_time {
-            let name = self.name;
+        if !setup.cluster.is_simulated {
+            let name = &self.name;
             return Err(
                 Error::input(format!("protocol `{name}` only runs in the simulator")).hint("use `--on sim`")
             );

@@ -3,7 +3,7 @@
 use std::{str::SplitAsciiWhitespace, sync::Arc};
 
 use base64::{Engine, prelude::BASE64_STANDARD};
-use rumormill_protocol::{MessageCategory, NodeId, Time, UnreportedData};
+use rumormill_protocol::{MessageCategory, NodeId, Observations, Time};
 
 /// An output from one of the library's nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -59,7 +59,7 @@ pub(crate) enum LibraryLine {
     /// Ends a response with the library's current time.
     CurrentTime(Time),
     /// The library never reports this kind of data.
-    NotReported(UnreportedData),
+    NotReported(Observations),
     /// The nodes report writes that disappear.
     ReportsLostWrites,
     /// The process can be reused for another cluster.
@@ -93,10 +93,10 @@ pub(crate) fn parse(line: &str, nodes: usize) -> Option<LibraryLine> {
     }
     if kind == "lacks" {
         let unreported = match words.next()? {
-            "suspected" => UnreportedData::Suspicions,
-            "dead" => UnreportedData::Deaths,
-            "received" => UnreportedData::Writes,
-            "repeatability" => UnreportedData::Hashes,
+            "suspected" => Observations::SUSPICIONS,
+            "dead" => Observations::FAILURE_DETECTION,
+            "received" => Observations::WRITES,
+            "repeatability" => Observations::REPEATABILITY,
             _ => return None,
         };
         return Some(LibraryLine::NotReported(unreported));
@@ -170,7 +170,7 @@ mod tests {
         let output = NodeOutput::MemberStatus { member: NodeId(2), reported: ReportedStatus::Alive(1) };
         assert_eq!(parse("alive 3 2 1", 20), Some(LibraryLine::Node(NodeId(3), output)));
         assert_eq!(parse("at 120344000", 20), Some(LibraryLine::CurrentTime(Time(120_344_000))));
-        assert_eq!(parse("lacks suspected", 20), Some(LibraryLine::NotReported(UnreportedData::Suspicions)));
+        assert_eq!(parse("lacks suspected", 20), Some(LibraryLine::NotReported(Observations::SUSPICIONS)));
     }
 
     #[test]

@@ -8,7 +8,7 @@ use std::{
 use base64::{Engine, prelude::BASE64_STANDARD};
 use rumormill_protocol::{
     Channel, Command, ConnectionEvent, DecodeError, Dot, Error, Event, ExternalRuntime, MessageSizes, NodeId,
-    NodeSetup, Output, Protocol, RejectReason, StartParams, Status, Time, Transport, UnreportedData, View,
+    NodeSetup, Observations, Output, Protocol, RejectReason, StartParams, Status, Time, Transport, View,
     Wire,
 };
 
@@ -66,16 +66,11 @@ impl ExternalRuntime for LibraryConfig {
         self.process().failure.clone()
     }
 
-    fn unreported(&self) -> Vec<UnreportedData> {
-        self.process().capabilities.unreported.clone()
-    }
-
-    fn reports_lost_writes(&self) -> bool {
-        self.process().capabilities.reports_lost_writes
-    }
-
-    fn reports_checksums(&self) -> bool {
-        self.process().checksums.is_complete()
+    fn reports(&self) -> Observations {
+        let process = self.process();
+        let mut reports = process.capabilities.reports;
+        reports.set(Observations::CHECKSUMS, process.checksums.is_complete());
+        reports
     }
 }
 
@@ -152,7 +147,7 @@ impl Protocol for LibraryNode {
             }
             Command::Leave => process.send_line(format_args!("leave {}", me.0)),
             Command::Put { request_id, .. }
-                if process.capabilities.unreported.contains(&UnreportedData::Writes) =>
+                if !process.capabilities.reports.contains(Observations::WRITES) =>
             {
                 self.events.push_back(Event::Rejected { request_id, rejection: RejectReason::Unsupported });
             }

@@ -3,15 +3,14 @@
 //! See the [crate docs](crate) for the line protocol between it and the simulator.
 
 use std::{
-    collections::{BTreeMap, VecDeque},
+    collections::{BTreeMap, BTreeSet, VecDeque},
     fmt::Arguments,
     mem,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
 use rumormill_protocol::{
-    Error, ErrorKind, ExternalDeclaration, Key, NodeId, RuntimeFailure, RuntimeFailureKind, Time,
-    UnreportedData,
+    Error, ErrorKind, Key, NodeId, Observations, RuntimeFailure, RuntimeFailureKind, Time,
 };
 use tracing::debug;
 
@@ -33,13 +32,17 @@ const STALLED_RESPONSES_PER_NODE: usize = 100;
 /// Capabilities that a library declares at startup.
 #[derive(Clone)]
 pub(crate) struct LibraryCapabilities {
-    /// The kinds of data that the nodes never report.
-    pub(crate) unreported: Vec<UnreportedData>,
-    /// Whether the nodes report writes that disappear.
-    pub(crate) reports_lost_writes: bool,
+    pub(crate) reports: Observations,
     /// Whether the process can be reused for another cluster.
     is_reusable: bool,
-    declaration: ExternalDeclaration,
+    greeting: Greeting,
+}
+
+/// The lines that shape the scenario, which a library must therefore print alike in every run.
+#[derive(Clone, Default, PartialEq, Eq)]
+pub(crate) struct Greeting {
+    pub(crate) keeps_state: bool,
+    pub(crate) settings: BTreeSet<String>,
 }
 
 /// What a command does with its libraries.
@@ -57,7 +60,7 @@ pub enum Purpose {
 pub(crate) struct Adapter {
     pub(crate) command: String,
     /// `None` only while we ask for it.
-    pub(crate) declaration: Option<ExternalDeclaration>,
+    pub(crate) greeting: Option<Greeting>,
     /// Polled while waiting for the library to respond.
     interrupted: InterruptCheck,
     /// The reusable processes whose runs have finished, or `None` if each run gets its own.
@@ -69,8 +72,8 @@ impl Adapter {
     /// fails, the first real run reports why.
     pub(crate) fn probe(command: &str, purpose: Purpose, interrupted: &InterruptCheck) -> Self {
         if purpose == Purpose::Preview {
-            let declaration = ExternalDeclaration { keeps_state: true, ..ExternalDeclaration::default() };
-            return Self { declaration: Some(declaration), ..Self::new(command, interrupted) };
+            let greeting = Greeting { keeps_state: true, ..Greeting::default() };
+            return Self { greeting: Some(greeting), ..Self::new(command, interrupted) };
         }
 
         let mut process = LibraryProcess::start(&Self::new(command, interrupted).into(), 1, &[]);
@@ -79,19 +82,14 @@ impl Adapter {
         process.child.take().map(ChildProcess::finish);
 
         Self {
-            declaration: Some(mem::take(&mut process.capabilities.declaration)),
+            greeting: Some(mem::take(&mut process.capabilities.greeting)),
             pool: (purpose == Purpose::Test).then(Mutex::default),
             ..Self::new(command, interrupted)
         }
     }
 
     fn new(command: &str, interrupted: &InterruptCheck) -> Self {
-        Self {
-            command: command.to_owned(),
-            declaration: None,
-            interrupted: Arc::clone(interrupted),
-            pool: None,
-        }
+        Self { command: command.to_owned(), greeting: None, interrupted: Arc::clone(interrupted), pool: None }
     }
 
     fn pool(&self) -> Option<MutexGuard<'_, Vec<(ChildProcess, LibraryCapabilities)>>> {
@@ -125,10 +123,9 @@ impl LibraryProcess {
     pub(crate) fn start(adapter: &Arc<Adapter>, nodes: usize, settings: &[(String, String)]) -> Self {
         let command = &adapter.command;
         let mut capabilities = LibraryCapabilities {
-            unreported: vec![UnreportedData::MessageDetails],
-            reports_lost_writes: false,
+            reports: Observations::default() - Observations::MESSAGE_DETAILS,
             is_reusable: false,
-            declaration: ExternalDeclaration::default(),
+            greeting: Greeting::default(),
         };
         let mut failure = None;
 
@@ -211,12 +208,14 @@ impl LibraryProcess {
             };
 
             match parse(&line, self.nodes) {
-                Some(LibraryLine::NotReported(unreported)) => self.capabilities.unreported.push(unreported),
-                Some(LibraryLine::ReportsLostWrites) => self.capabilities.reports_lost_writes = true,
+                Some(LibraryLine::NotReported(unreported)) => self.capabilities.reports -= unreported,
+                Some(LibraryLine::ReportsLostWrites) => {
+                    self.capabilities.reports |= Observations::LOST_WRITES
+                }
                 Some(LibraryLine::Reusable) => self.capabilities.is_reusable = true,
-                Some(LibraryLine::KeepsState) => self.capabilities.declaration.keeps_state = true,
+                Some(LibraryLine::KeepsState) => self.capabilities.greeting.keeps_state = true,
                 Some(LibraryLine::Settings(names)) => {
-                    self.capabilities.declaration.settings.extend(names.into_iter().map(|name| (name, None)));
+                    self.capabilities.greeting.settings.extend(names);
                 }
                 Some(LibraryLine::Node(me, output)) => {
                     self.outputs[me.index()].push_back(output);
@@ -242,7 +241,7 @@ impl LibraryProcess {
             }
         }
 
-        if self.adapter.declaration.as_ref().is_some_and(|probed| *probed != self.capabilities.declaration) {
+        if self.adapter.greeting.as_ref().is_some_and(|probed| *probed != self.capabilities.greeting) {
             let why = "must declare `keeps state` and `settings` at startup, and alike in every run";
             return self.fail(RuntimeFailureKind::Unusable, why);
         }

@@ -110,7 +110,7 @@ impl ProtocolSpec for AllToAll {
     }
 
     fn limits(timing: &BaselineTiming, cluster: &ClusterShape) -> Result<PoolConfig, Error> {
-        let nodes_max = if cluster.has_virtual_time { SIMULATED_NODES_MAX } else { REAL_NODES_MAX };
+        let nodes_max = if cluster.is_simulated { SIMULATED_NODES_MAX } else { REAL_NODES_MAX };
         if cluster.total_nodes > nodes_max {
             return Err(Error::input(format!(
                 "{}, but the full mesh of all-to-all is limited to {nodes_max} nodes on backend `{}`",

@@ -13,8 +13,8 @@ use iroh_gossip::proto::{
 use rand::RngExt;
 use rumormill_protocol::{
     Channel, ClusterShape, Command, ConnectionEvent, DecodeError, Dot, Event, MAX_KEY_BYTES, MAX_VALUE_BYTES,
-    MessageCategory, MessageSizes, NodeId, Output, Protocol, ProtocolCapabilities, ProtocolSpec, Random,
-    Reader, RejectReason, Settings, StartParams, Status, Time, View, WarmBoot, Wire, put_address, put_bytes,
+    MessageCategory, MessageSizes, NodeId, Observations, Output, Protocol, ProtocolSpec, Random, Reader,
+    RejectReason, Settings, StartParams, Status, Subject, Time, View, WarmBoot, Wire, put_address, put_bytes,
     put_varint, seeded_rng,
     settings::{Integer, Interval},
 };
@@ -46,15 +46,16 @@ pub struct IrohSettings {
 }
 
 impl Settings for IrohSettings {
-    fn capabilities(&self) -> ProtocolCapabilities {
-        ProtocolCapabilities {
+    fn subject(&self) -> Subject {
+        Subject {
             gossip_interval: Config::default().broadcast.dispatch_timeout,
             has_partial_view: true,
+            reports: Observations::default() - Observations::FAILURE_DETECTION,
             sends_single_writes: true,
             writes_are_events: true,
             may_lose_writes: true,
             write_bytes_max: Some(self.max_message_size - WRITE_OVERHEAD_BYTES_MAX - KEY_BYTES),
-            ..ProtocolCapabilities::default()
+            ..Subject::default()
         }
     }
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use rumormill_protocol::{
-    Error, ProtocolCapabilities, Settings, Time,
+    Error, Settings, Subject, Time,
     settings::{Interval, Number},
 };
 use schemars::JsonSchema;
@@ -51,12 +51,12 @@ impl Settings for BaselineTiming {
         ))
     }
 
-    fn capabilities(&self) -> ProtocolCapabilities {
-        ProtocolCapabilities {
+    fn subject(&self) -> Subject {
+        Subject {
             period: self.protocol_period,
             probe_timeout: Some(self.probe_timeout),
             gossip_interval: self.protocol_period,
-            ..ProtocolCapabilities::default()
+            ..Subject::default()
         }
     }
 }

@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use rumormill_protocol::{
-    Error, KeyExpiry, Preset, ProtocolCapabilities, Settings, SuspicionTimeout, SyncStrategyInfo, choices,
+    Error, Features, KeyExpiry, Preset, Settings, Subject, SuspicionTimeout, SyncStrategyInfo, choices,
     settings::{As, DAY, HOUR, Integer, Interval, Number, OptionalInterval, SECOND, Span, cluster_wide},
 };
 use schemars::JsonSchema;
@@ -341,7 +341,7 @@ impl Settings for NodeSettings {
         Ok(())
     }
 
-    fn capabilities(&self) -> ProtocolCapabilities {
+    fn subject(&self) -> Subject {
         let definition = self.sync.definition();
         let uses_dictionary = self.compression == CompressionMode::Dictionary;
         let config = Config::from(self);
@@ -351,7 +351,7 @@ impl Settings for NodeSettings {
             SuspicionTimeout::Logarithmic
         };
 
-        ProtocolCapabilities {
+        Subject {
             fanout: match self.sync {
                 SyncStrategy::DELTA_TREE => None,
                 _ if definition.is_periodic => Some(self.fanout),
@@ -363,13 +363,13 @@ impl Settings for NodeSettings {
                 description: definition.description,
                 interval: definition.is_periodic.then_some(self.sync_interval),
             }),
-            has_full_syncs: config.full_sync_interval.is_some(),
+            full_sync_interval: config.full_sync_interval,
+            write_warm_up: Some(Arc::new(config)),
             period: self.protocol_period,
             probe_timeout: Some(self.probe_timeout),
             gossip_interval: self.gossip_interval,
             election_lease: (self.election == Election::Majority).then_some(self.election_lease),
-            has_consensus: true,
-            has_deletes: true,
+            supports: Features::all(),
             preloads_write_history: true,
             shares_state_memory: true,
             // A node's clock may run up to twice as fast, and expiry times are rounded to whole seconds.
@@ -390,7 +390,7 @@ impl Settings for NodeSettings {
                      up gets more expensive over time.",
                 ),
             },
-            ..ProtocolCapabilities::default()
+            ..Subject::default()
         }
     }
 }

@@ -18,7 +18,7 @@ mod rumor;
 use std::{fmt, time::Duration};
 
 use rumormill_protocol::{
-    ClusterShape,
+    ClusterShape, WarmUp,
     settings::{Syntax, Value, choice_schema},
 };
 use schemars::Schema;
@@ -187,10 +187,11 @@ impl Config {
         }
         cost
     }
+}
 
-    /// Returns the time from the first write until traffic reaches a steady state. Requires at least two
-    /// nodes and a positive write rate.
-    pub fn warm_up(&self, nodes: usize, writes_per_second: f64) -> Duration {
+impl WarmUp for Config {
+    /// Requires at least two nodes and a positive write rate.
+    fn warm_up(&self, nodes: usize, writes_per_second: f64) -> Duration {
         (self.sync.definition().warm_up)(self, nodes, writes_per_second)
     }
 }

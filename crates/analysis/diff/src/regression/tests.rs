@@ -157,7 +157,7 @@ fn finding_of(
         let mut side = runs(first_seed, &[600.0; 3]);
         for (run, value) in side.iter_mut().zip(values) {
             run.metrics.set(metric, value);
-            run.conditions.settings = vec![format!("cluster.boot={boot}")];
+            run.conditions.settings = vec![format!("cluster.boot={boot}").into()];
         }
         side
     };

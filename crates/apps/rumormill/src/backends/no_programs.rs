@@ -1,8 +1,8 @@
 //! Stub of the `programs` backend for builds that don't include it, such as on macOS.
 
 use rumormill_harness::Variant;
-use rumormill_protocol::{Error, ExternalDeclaration};
-use rumormill_scenario::Scenario;
+use rumormill_protocol::{Declaration, Error};
+use rumormill_scenario::Case;
 
 pub(crate) const fn serve_as_init() -> bool {
     false
@@ -12,7 +12,7 @@ pub(crate) fn enter_sandbox() -> Result<Option<u8>, Error> {
     Err(rejection())
 }
 
-pub(crate) fn variant(_: &Scenario) -> Result<Variant, Error> {
+pub(crate) fn variant(_: &Case) -> Result<Variant, Error> {
     Err(rejection())
 }
 
@@ -20,7 +20,7 @@ pub(crate) fn carries_json(_: &str) -> Result<bool, Error> {
     Err(rejection())
 }
 
-pub(crate) fn declaration(_: &str) -> Result<ExternalDeclaration, Error> {
+pub(crate) fn declaration(_: &str) -> Result<Declaration, Error> {
     Err(rejection())
 }
 

@@ -6,14 +6,14 @@ use rumormill_harness::{Registry, Variant};
 use rumormill_node::SyncStrategy;
 use rumormill_protocol::{Error, text::list};
 use rumormill_results::format::distinct;
-use rumormill_scenario::is_used;
+use rumormill_scenario::{is_used, key};
 
 /// `unused` has the unused settings of each variant.
 pub(super) fn reject(variants: &[Variant], unused: &[Vec<String>], registry: &Registry) -> Result<(), Error> {
     for key in distinct(variants.iter().flat_map(|variant| variant.point.pairs().map(|(key, _)| key))) {
         let cases = variants.iter().zip(unused).filter(|(variant, _)| !variant.point.value(key).is_empty());
         let (ignoring, others): (Vec<_>, Vec<_>) = cases.partition(|(variant, unused)| {
-            unused.iter().any(|other| other == key) || !is_used(&variant.scenario, key)
+            unused.iter().any(|other| other == key) || !is_used(&variant.case, key)
         });
 
         // A default is never listed as unused, so one value proves nothing.
@@ -21,7 +21,7 @@ pub(super) fn reject(variants: &[Variant], unused: &[Vec<String>], registry: &Re
         if let Some((example, _)) = ignoring.first()
             && values.len() <= 1
         {
-            let names = list(&distinct(ignoring.iter().map(|(variant, _)| variant.name.to_owned())));
+            let names = list(&distinct(ignoring.iter().map(|(variant, _)| variant.name.clone())));
             let problem =
                 format!("cannot sweep `{key}`, because it has no effect on {names} in this scenario");
             return Err(Error::input(problem).hint(hint(key, example, registry)));
@@ -33,13 +33,13 @@ pub(super) fn reject(variants: &[Variant], unused: &[Vec<String>], registry: &Re
 fn hint(key: &str, variant: &Variant, registry: &Registry) -> String {
     let reads_key = |strategy: &SyncStrategy| {
         let mut builder = registry.builder();
-        builder.overlay(&variant.scenario.to_toml()).ok()?;
-        builder.set(&format!("node.sync={strategy}")).ok()?;
-        let changed = Variant { scenario: builder.finish().ok()?, ..variant.clone() };
+        builder.overlay(&variant.case.to_toml()).ok()?;
+        builder.assign(key::SYNC, strategy.name()).ok()?;
+        let changed = Variant { case: builder.finish().ok()?, ..variant.clone() };
         Some(!changed.unused_settings(registry).iter().any(|unused| unused == key))
     };
 
-    let has_strategy = key.starts_with("node.") && variant.scenario.node.capabilities.sync.is_some();
+    let has_strategy = key.starts_with("node.") && variant.case.subject().sync.is_some();
     let readers = SyncStrategy::all().filter(|strategy| has_strategy && reads_key(strategy) == Some(true));
     match &Vec::from_iter(readers.map(|strategy| strategy.to_string()))[..] {
         [] => format!("pass a single value, or see `rumormill keys {key}` for when it applies"),

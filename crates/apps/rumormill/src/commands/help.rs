@@ -6,7 +6,7 @@ use clap::{Arg, Command};
 use rumormill_harness::Registry;
 use rumormill_hunt::Invariant;
 use rumormill_node::SyncStrategy;
-use rumormill_protocol::text::paragraph;
+use rumormill_protocol::{SubjectKind, text::paragraph};
 use rumormill_report::MAIN_HISTOGRAMS;
 use rumormill_scenario::{presets, topologies};
 
@@ -61,7 +61,7 @@ fn with_long_help(option: Arg, registry: &Registry) -> Arg {
 
 fn possible_values<'a>(option: &Arg, registry: &'a Registry) -> Vec<&'a str> {
     match option.get_id().as_str() {
-        "protocol" => registry.names().collect(),
+        "protocol" => registry.names(SubjectKind::Linked).collect(),
         "program" => programs::built_in().collect(),
         "preset" => presets().collect(),
         "topology" => topologies().collect(),

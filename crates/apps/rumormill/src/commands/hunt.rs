@@ -3,12 +3,13 @@
 use std::{path::Path, time::Duration};
 
 use clap::Args;
+use rumormill_external::LIBRARY;
 use rumormill_harness::{Progress, Registry};
 use rumormill_hunt::{Finding, Hunt, HuntReport, Invariant, Outcome, SearchEvent, fault_kinds};
-use rumormill_protocol::{Error, LIBRARY};
+use rumormill_protocol::Error;
 use rumormill_report::{Detail, Export, HTML, Layout, html};
 use rumormill_results::{Report, Run, metric};
-use rumormill_scenario::{FaultKind, ScenarioBuilder};
+use rumormill_scenario::{BackendKind, FaultKind, ScenarioBuilder, key};
 use rumormill_sweep::{Destination, SweepProgress, files::staging};
 use serde_json::{Value, json};
 
@@ -104,7 +105,7 @@ pub(crate) fn run(args: &HuntArgs, registry: &Registry) -> Result<u8, Error> {
     let mut monitor = Monitor::open(args.output.quiet)?;
     let nodes = conditions.nodes();
     let is_slow = Hunt::is_slow(&scenario, nodes);
-    let limitations = scenario.node.capabilities.limitations;
+    let limitations = scenario.subject().limitations;
     let hunt = Hunt {
         registry,
         conditions,
@@ -311,12 +312,12 @@ fn conditions(args: &HuntArgs, registry: &Registry) -> Result<ScenarioBuilder, E
     )?;
 
     let mut builder = new_builder(registry);
-    builder.set("name=smallest-fault")?;
+    builder.assign(key::NAME, "smallest-fault".to_owned())?;
     args.source.apply(&mut builder)?;
-    builder.set("on=sim")?;
+    builder.assign(key::ON, BackendKind::Sim)?;
 
     if args.library.is_some() {
-        builder.set(&format!("protocol={LIBRARY}"))?;
+        builder.assign(key::PROTOCOL, LIBRARY.to_owned())?;
     }
     set_if_given(&mut builder, "--protocol", "protocol", args.protocol.as_deref())?;
     args.scenario.apply(&mut builder)?;

@@ -86,7 +86,7 @@ pub(crate) fn text(args: &KeysArgs, protocols: &Protocols) -> Result<String, Err
     let is_search = !["", "node"].contains(&word);
     if let Some(name) = args.protocol.as_deref().or((!is_search).then_some(RUMORMILL)) {
         protocols.find(name)?;
-        found.retain(|key| key.protocols.is_empty() || key.protocols.contains(&name));
+        found.retain(|key| key.protocols.is_empty() || key.protocols.iter().any(|own| own == name));
         if found.is_empty() {
             return Err(Error::input(format!("no key of `{name}` matches `{word}`"))
                 .hint(format!("`rumormill keys --protocol {name}` lists its keys")));

@@ -2,11 +2,11 @@
 
 use clap::{Arg, Args};
 use rumormill_harness::{Registry, Resources, Variant, comparison};
-use rumormill_load::{LoadTest, STATE_KEYS, with_defaults};
+use rumormill_load::{LoadTest, STATE_KEYS, add_defaults};
 use rumormill_node::SyncStrategy;
 use rumormill_protocol::{Error, ParseNumberError, parse_number};
 use rumormill_results::Summary;
-use rumormill_scenario::{Matrix, RUMORMILL, ScenarioBuilder, Trace};
+use rumormill_scenario::{Matrix, RUMORMILL, ScenarioBuilder, Trace, key};
 use rumormill_sweep::{Destination, counted};
 
 use crate::{
@@ -153,9 +153,9 @@ pub(crate) fn run(args: &LoadArgs, registry: &Registry) -> Result<u8, Error> {
 fn default_to_tree(builder: &mut ScenarioBuilder) -> Result<(), Error> {
     let protocol = builder.get("protocol").and_then(|name| name.as_str()).unwrap_or(RUMORMILL);
     let is_ours = protocol == RUMORMILL || protocol == programs::protocol("rumormill-node");
-    let mut strategies = builder.capabilities().into_iter().filter_map(|(_, node)| node.sync);
+    let mut strategies = builder.subjects().into_iter().filter_map(|node| node.sync);
     if is_ours && strategies.all(|sync| sync.strategy == SyncStrategy::DEFAULT.name()) {
-        builder.set_defaults(&[&format!("node.sync={}", SyncStrategy::DELTA_TREE)])?;
+        builder.default_to(key::SYNC, SyncStrategy::DELTA_TREE.name())?;
     }
     Ok(())
 }
@@ -169,23 +169,14 @@ fn matrix(mut builder: ScenarioBuilder) -> Result<Matrix, Error> {
     let strategies = builder.values_of("node.sync");
     let has_full_state =
         strategies.iter().filter_map(|name| SyncStrategy::named(name)).any(SyncStrategy::sends_full_state);
-    let matrix = builder.into_matrix(|mut case| {
-        default_to_tree(&mut case)?;
-        with_defaults(case, has_full_state)
+    let matrix = builder.into_matrix(|case| {
+        default_to_tree(case)?;
+        add_defaults(case, has_full_state)
     })?;
 
-    if matrix.cases[0].scenario.repetitions > Some(1) {
+    if matrix.cases[0].repetitions > Some(1) {
         return Err(Error::input("`load` doesn't support `repetitions`")
             .hint("remove it, and rerun the test with a different `--seed` instead"));
-    }
-    for scenario in matrix.cases.iter().map(|case| &case.scenario) {
-        if scenario.workload.delete_fraction > 0.0 && !scenario.node.capabilities.has_deletes {
-            return Err(Error::input(format!(
-                "`workload.delete_fraction` is set, but `{}` does not support deletes",
-                scenario.protocol
-            ))
-            .hint("set it to 0, or choose another protocol"));
-        }
     }
     Ok(matrix)
 }
@@ -200,7 +191,7 @@ fn measure_and_print(
     let destination = Destination::claim("load", options.output.out.as_deref(), options.existing_policy())?;
 
     if let Some(port) = options.watch.watch {
-        monitor.watch(port, &test.variants[0].scenario, &Vec::from_iter(test.variants))?;
+        monitor.watch(port, &test.variants[0].case, &Vec::from_iter(test.variants))?;
     }
 
     let outcome = rumormill_load::measure_and_save(

@@ -63,7 +63,7 @@ pub(crate) fn run(args: RunArgs, registry: &Registry) -> Result<u8, Error> {
 mod tests {
     use rumormill_harness::Variant;
     use rumormill_protocol::ErrorKind;
-    use rumormill_scenario::{Clock, ScenarioBuilder};
+    use rumormill_scenario::{Clock, Mode, ScenarioBuilder};
 
     use super::*;
     use crate::commands::{CliCommand, parse};
@@ -71,7 +71,7 @@ mod tests {
     fn variant(options: &str) -> Result<Variant, Error> {
         let registry = crate::standard_registry();
         let CliCommand::Run(args) = parse(options) else { panic!("another command") };
-        let matrix = args.cases.builder("run", &registry)?.into_matrix(ScenarioBuilder::finish)?;
+        let matrix = args.cases.builder("run", &registry)?.into_matrix(|_| Ok(()))?;
         Ok(args.cases.variants(&matrix, &[], &registry)?.remove(0))
     }
 
@@ -80,7 +80,7 @@ mod tests {
         let much = "run --preset idle --nodes 10 --set cluster.keys_per_node=1024 \
                     --set cluster.value_bytes=65536 --interval 1ms";
         let full = format!("{much} --set node.sync=full");
-        assert_eq!(variant(&full).expect("it fits").scenario.clock(), Some(Clock::Stepped));
+        assert_eq!(variant(&full).expect("it fits").case.mode(), Mode::Stepped);
         let rejected = variant(&format!("{full} --clock real")).err();
         assert!(
             matches!(&rejected, Some(Error { kind: ErrorKind::Input, hints, .. }) if hints[0].contains("--force")),

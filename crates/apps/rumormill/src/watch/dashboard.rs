@@ -12,7 +12,7 @@ use rumormill_report::{
     layout::{Fact, describe_clusters, title},
 };
 use rumormill_results::{Conditions, Summary, SummaryKind, Threshold};
-use rumormill_scenario::{Boot, Scenario};
+use rumormill_scenario::{Boot, Case};
 
 use super::{
     lock,
@@ -26,7 +26,7 @@ pub(crate) struct Dashboard {
     thresholds: Vec<Threshold>,
     has_joined: bool,
     /// In the order of the final report, so that colors don't change at the end.
-    variants: Vec<&'static str>,
+    variants: Vec<String>,
     /// The runs in progress and the most recently finished ones, oldest first.
     runs: Mutex<Vec<WatchedRun>>,
     /// The terminal's progress bar, which advances even when it is hidden.
@@ -61,31 +61,37 @@ impl WatchedRun {
 
 impl Dashboard {
     /// Creates the dashboard for the `variants` of all sweep points, given the first point's `scenario`.
-    pub(crate) fn new(scenario: &Scenario, variants: &[&Variant], progress: ProgressBar) -> Self {
+    pub(crate) fn new(case: &Case, variants: &[&Variant], progress: ProgressBar) -> Self {
         let clusters: Vec<_> = variants.iter().map(|variant| planned_cluster(variant)).collect();
         let clusters: Vec<_> = clusters.iter().collect();
         let mut conditions = describe_clusters(&clusters);
         // The other conditions are measured, so they only appear in the final report.
         conditions.retain(|fact| ["cluster", "network", "gossip"].contains(&fact.label.as_str()));
-        conditions.extend(scenario.thresholds.iter().map(|threshold| Fact::new("threshold", threshold)));
+        conditions.extend(case.thresholds.iter().map(|threshold| Fact::new("threshold", threshold)));
 
         let mut names = Vec::new();
         for variant in variants {
             if !names.contains(&variant.name) {
-                names.push(variant.name);
+                names.push(variant.name.clone());
             }
         }
 
         Self {
             header: Layout {
-                scenario: scenario.name.clone(),
-                title: title("Live view of", &names, &clusters, &[], &scenario.name),
+                scenario: case.name.clone(),
+                title: title(
+                    "Live view of",
+                    &Vec::from_iter(names.iter().map(String::as_str)),
+                    &clusters,
+                    &[],
+                    &case.name,
+                ),
                 invocation: invocation::current(),
                 conditions,
                 ..Layout::default()
             },
-            thresholds: scenario.thresholds.iter().flat_map(|text| Threshold::parse(text, false)).collect(),
-            has_joined: scenario.cluster.boot == Boot::Join,
+            thresholds: case.thresholds.iter().flat_map(|text| Threshold::parse(text, false)).collect(),
+            has_joined: case.cluster.boot == Boot::Join,
             variants: names,
             runs: Mutex::default(),
             progress,
@@ -148,7 +154,7 @@ impl Dashboard {
     pub(super) fn metrics(&self) -> String {
         let runs = lock(&self.runs);
         let mut exposition = Exposition::default();
-        for &variant in &self.variants {
+        for variant in &self.variants {
             let followed = runs.iter().find(|run| run.variant == variant && run.is_running());
             if let Some(status) = followed.and_then(|run| LiveRun::lock(&run.state).status.clone()) {
                 metrics::add(&mut exposition, &self.header.scenario, variant, &status);
@@ -166,12 +172,9 @@ impl Dashboard {
 
 /// The conditions that are known before a variant runs.
 fn planned_cluster(variant: &Variant) -> Conditions {
-    let scenario = &variant.scenario;
+    let case = &variant.case;
     Conditions {
-        backend: variant.backend.name(),
-
-        fidelity: variant.backend.fidelity().map(|_| scenario.run.fidelity.name().to_owned()),
-        program: variant.has_programs().then(|| variant.protocol.to_owned()),
-        ..Conditions::planned(scenario)
+        program: variant.has_programs().then(|| variant.case.subject().name.clone()),
+        ..Conditions::planned(case)
     }
 }

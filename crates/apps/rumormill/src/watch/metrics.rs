@@ -21,8 +21,8 @@ impl Latencies {
         self.detection.add(detection);
     }
 
-    pub(super) fn export(&self, exposition: &mut Exposition, scenario: &str, variant: &str) {
-        let labels = [("scenario", scenario), ("variant", variant)];
+    pub(super) fn export(&self, exposition: &mut Exposition, case: &str, variant: &str) {
+        let labels = [("scenario", case), ("variant", variant)];
         let help = "Time until a write reached all live nodes.";
         exposition.add_latencies("rumormill_live_convergence_seconds", help, &labels, &self.convergence);
 
@@ -32,8 +32,8 @@ impl Latencies {
 }
 
 /// Adds the gauges of a running variant.
-pub(super) fn add(exposition: &mut Exposition, scenario: &str, variant: &str, snapshot: &LiveStatus) {
-    let labels = [("scenario", scenario), ("variant", variant)];
+pub(super) fn add(exposition: &mut Exposition, case: &str, variant: &str, snapshot: &LiveStatus) {
+    let labels = [("scenario", case), ("variant", variant)];
     for phase in [Phase::Boot, Phase::Settle, Phase::WarmUp, Phase::Measure, Phase::CoolDown, Phase::Crashes]
     {
         let labels = [labels[0], labels[1], ("phase", phase.name())];

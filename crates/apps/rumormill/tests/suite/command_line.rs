@@ -32,7 +32,7 @@ fn no_arguments_and_the_help_command_print_help() {
 #[test]
 fn the_help_lists_each_protocol_and_preset() {
     let registry = rumormill::standard_registry();
-    let names: Vec<_> = registry.names().chain(rumormill_scenario::presets()).collect();
+    let names: Vec<_> = registry.names(SubjectKind::Linked).chain(rumormill_scenario::presets()).collect();
     for command in ["run", "compare", "hunt"] {
         let help = printed(&format!("{command} --help"), 0);
         for name in &names {

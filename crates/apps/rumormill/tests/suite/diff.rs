@@ -119,6 +119,7 @@ fn run_heavier(dir: &Path, options: &str, out: &str) {
         let plain: rumormill_results::Run =
             serde_json::from_slice(&fs::read(&file).expect("readable")).expect("a result");
         let mut builder = registry.builder();
+        builder.set("on=sim").expect("a backend");
         builder.overlay(&plain.origin.scenario_toml).expect("valid");
         let experiment =
             rumormill_sim::build_variant(builder.finish().expect("valid"), &registry).expect("it can run");

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use rumormill_harness::{Cluster, NodeFactory, Registry};
 use rumormill_local::{BoundSockets, HostCapacityCheck, LocalCluster, LocalSpec, NodeAssignment};
 use rumormill_protocol::{Error, NodeId};
-use rumormill_scenario::{Protocols, Scenario};
+use rumormill_scenario::{Case, Protocols};
 use tracing::debug;
 
 use crate::{AgentSetup, LaunchParams, NodeHost};
@@ -18,7 +18,7 @@ pub struct LocalNodeHost<'a> {
 
 struct Prepared<'a> {
     factory: &'a NodeFactory,
-    scenario: Scenario,
+    case: Case,
     /// The number of threads. `None` means automatic.
     shards: Option<usize>,
     first: NodeId,
@@ -37,24 +37,24 @@ impl NodeHost for LocalNodeHost<'_> {
         self.registry.protocols()
     }
 
-    fn check(&self, setup: &AgentSetup, scenario: &Scenario) -> Result<(), Error> {
+    fn check(&self, setup: &AgentSetup, case: &Case) -> Result<(), Error> {
         let Some(host) = &setup.host else { return Ok(()) };
-        let footprint = self.registry.named(&setup.protocol)?.footprint(scenario);
+        let footprint = self.registry.named(&setup.protocol)?.footprint(case);
         Ok(HostCapacityCheck { agents: setup.agents.max(1) as usize, force: host.force }
-            .check(scenario, &footprint)?)
+            .check(case, &footprint)?)
     }
 
     fn prepare(
         &mut self,
         setup: &AgentSetup,
-        scenario: &Scenario,
+        case: &Case,
         sockets: BoundSockets,
     ) -> Result<Vec<SocketAddr>, Error> {
         let factory = self.registry.named(&setup.protocol)?;
         let shards = (setup.shards > 0).then_some(setup.shards as usize);
         let addresses = sockets.addresses().to_vec();
         let first = NodeId(setup.first);
-        self.prepared = Some(Prepared { factory, scenario: scenario.clone(), shards, first, sockets });
+        self.prepared = Some(Prepared { factory, case: case.clone(), shards, first, sockets });
         Ok(addresses)
     }
 
@@ -64,10 +64,10 @@ impl NodeHost for LocalNodeHost<'_> {
             .prepared
             .take()
             .ok_or_else(|| Error::failed("nodes must be prepared before they are launched"))?;
-        let Prepared { factory, scenario, shards, first, sockets } = prepared;
+        let Prepared { factory, case, shards, first, sockets } = prepared;
         let assignment = NodeAssignment { first, sockets, authority, address_book, first_nodes };
 
-        let mut spec = LocalSpec::from_scenario(&scenario, factory, assignment.sockets.addresses().len())?;
+        let mut spec = LocalSpec::from_case(&case, factory, assignment.sockets.addresses().len())?;
         spec.shards = shards.unwrap_or(spec.shards);
         debug!(threads = spec.shards, "starting node threads");
         Ok(Box::new(LocalCluster::launch_assigned(spec, assignment)?))

@@ -13,7 +13,7 @@ use rumormill_local::{BoundSockets, SpareSockets};
 use rumormill_net::tls::real::{Authority, ClusterKey};
 use rumormill_protocol::Error;
 use rumormill_results::{Environment, HostEnvironment};
-use rumormill_scenario::{Scenario, ScenarioBuilder};
+use rumormill_scenario::{Case, ScenarioBuilder};
 use tracing::info;
 
 use super::{
@@ -40,7 +40,7 @@ pub(super) struct AgentServer<'a> {
     replies: Sender<Reply>,
     /// The [`inputs`] received so far.
     inputs: Vec<u8>,
-    assignment: Option<(AgentSetup, Scenario)>,
+    assignment: Option<(AgentSetup, Case)>,
     spare_sockets: Option<SpareSockets>,
     probes: Option<ProbeThread>,
     /// Set while the coordinator is waiting for the result of the hello exchange.
@@ -133,13 +133,13 @@ impl<'a> AgentServer<'a> {
         let mut builder = ScenarioBuilder::new(self.hosting.protocols().clone());
         builder.overlay(&setup.scenario)?;
         inputs::apply(&std::mem::take(&mut self.inputs), &mut builder)?;
-        let scenario = builder.finish()?;
+        let case = builder.finish()?;
 
-        if let Err(rejection) = self.hosting.check(&setup, &scenario) {
+        if let Err(rejection) = self.hosting.check(&setup, &case) {
             return Ok(Reply::Rejected(rejection));
         }
 
-        let ip = scenario.network.ip;
+        let ip = case.network.ip;
         let address = match &setup.host {
             Some(host) => {
                 host.interface.as_ref().map_or_else(|| own_address(ip), |interface| interface.address(ip))?
@@ -158,7 +158,7 @@ impl<'a> AgentServer<'a> {
             BoundSockets::bind(nodes, address, ports)?
         };
 
-        let addresses = self.hosting.prepare(&setup, &scenario, sockets)?;
+        let addresses = self.hosting.prepare(&setup, &case, sockets)?;
         let listeners = self.spare_sockets.as_ref().map(probes::listeners).transpose()?;
         info!(
             protocol = setup.protocol,
@@ -169,7 +169,7 @@ impl<'a> AgentServer<'a> {
         );
 
         let environment = if setup.host.is_some() { Some(Box::new(host_environment())) } else { None };
-        self.assignment = Some((setup, scenario));
+        self.assignment = Some((setup, case));
         Ok(Reply::Prepared { location: ProcessLocation::current(), environment, addresses, listeners })
     }
 
@@ -182,20 +182,20 @@ impl<'a> AgentServer<'a> {
     }
 
     fn launch(&mut self, address_book: Vec<SocketAddr>, authority: &ClusterKey) -> Result<(), Error> {
-        let (setup, scenario) = self
+        let (setup, case) = self
             .assignment
             .as_ref()
             .ok_or_else(|| Error::failed("nodes must be prepared before they are launched"))?;
         let authority =
             Authority::from_key(authority).map_err(|error| Error::system("invalid cluster key", error))?;
-        let warm = Arc::new(warm_boot(scenario, &contacts(address_book.iter().copied())));
+        let warm = Arc::new(warm_boot(case, &contacts(address_book.iter().copied())));
 
         let first_nodes = self.probes.as_ref().map(ProbeThread::first_nodes);
         let cluster = self.hosting.launch(LaunchParams { address_book, authority, first_nodes })?;
         info!(nodes = setup.nodes, "started the nodes");
-        self.reply(Reply::Launched(cluster.capabilities()));
+        self.reply(Reply::Launched(cluster.transport_setup()));
 
-        let uses_batches = DeliveryBatch::is_allowed(scenario);
+        let uses_batches = DeliveryBatch::is_allowed(case);
         let nodes = setup.first..setup.first.saturating_add(setup.nodes);
         let probes = self.probes.take().inspect(ProbeThread::stop_hellos);
         self.running = Some(RunningAgent::new(

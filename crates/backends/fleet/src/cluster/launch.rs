@@ -9,10 +9,9 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rumormill_harness::{Capabilities, Cluster, RemoteCluster};
+use rumormill_harness::{Cluster, RemoteCluster, TransportSetup};
 use rumormill_net::tls::real;
 use rumormill_protocol::{Error, ErrorKind, Time};
-use rumormill_scenario::Clock;
 use tracing::info;
 
 use super::{
@@ -75,7 +74,7 @@ impl FleetCluster {
             addresses: Vec::new(),
             sample_times: SampleTimes::new(spec.nodes.div_ceil(agents.len().max(1))),
             agents,
-            capabilities: Capabilities { clock: Some(Clock::Real), ..Capabilities::default() },
+            transport_setup: TransportSetup::default(),
             latency: LATENCY_MARGIN + LATENCY_MARGIN_PER_NODE * spec.nodes as u32,
             now: Time::ZERO,
             started_at: Time::ZERO,
@@ -103,8 +102,8 @@ impl FleetCluster {
             authority: authority.clone(),
         })?;
         for (link, reply) in fleet.agents.iter().zip(replies) {
-            let Reply::Launched(capabilities) = reply else { return Err(invalid_reply(link)) };
-            fleet.capabilities = capabilities;
+            let Reply::Launched(transport_setup) = reply else { return Err(invalid_reply(link)) };
+            fleet.transport_setup = transport_setup;
         }
 
         fleet.wait_policy.is_launched = true;

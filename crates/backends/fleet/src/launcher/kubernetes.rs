@@ -113,7 +113,7 @@ impl Pods {
                     "securityContext": {
                         "allowPrivilegeEscalation": false,
                         "readOnlyRootFilesystem": true,
-                        "capabilities": { "drop": ["ALL"] },
+                        "transport_setup": { "drop": ["ALL"] },
                     },
                 }],
             },

@@ -13,12 +13,12 @@ use rumormill_fleet::{
     AgentOptions, AgentPipe, AgentSetup, AgentSpawner, FleetCluster, FleetSpec, LaunchParams, NodeHost, serve,
 };
 use rumormill_harness::{
-    Action, Capabilities, Cluster, CounterSnapshot, Inspection, NodeSnapshot, RemoteCluster, TimedEvent,
+    Action, Cluster, CounterSnapshot, Inspection, NodeSnapshot, RemoteCluster, TimedEvent, TransportSetup,
 };
 use rumormill_local::BoundSockets;
 use rumormill_node::NodeSettings;
 use rumormill_protocol::{Command, Dot, Error, Event, NodeId, Status, Time};
-use rumormill_scenario::{Clock, Protocols, RUMORMILL, Scenario, ScenarioBuilder};
+use rumormill_scenario::{Case, Protocols, RUMORMILL, ScenarioBuilder};
 
 /// Longer than any step takes, even on a busy machine.
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -57,12 +57,8 @@ impl Cluster for StubCluster {
         Vec::new()
     }
 
-    fn capabilities(&self) -> Capabilities {
-        Capabilities {
-            clock: Some(Clock::Real),
-            crypto_provider: Some("none".into()),
-            ..Capabilities::default()
-        }
+    fn transport_setup(&self) -> TransportSetup {
+        TransportSetup { crypto_provider: Some("none".into()), ..TransportSetup::default() }
     }
 
     fn now(&self) -> Time {
@@ -138,7 +134,7 @@ impl NodeHost for StubNodeHost {
         &self.protocols
     }
 
-    fn check(&self, _: &AgentSetup, _: &Scenario) -> Result<(), Error> {
+    fn check(&self, _: &AgentSetup, _: &Case) -> Result<(), Error> {
         if self.rejects {
             return Err(Error::input("there is no room here"));
         }
@@ -148,7 +144,7 @@ impl NodeHost for StubNodeHost {
     fn prepare(
         &mut self,
         setup: &AgentSetup,
-        scenario: &Scenario,
+        scenario: &Case,
         sockets: BoundSockets,
     ) -> Result<Vec<SocketAddr>, Error> {
         assert_eq!(scenario.cluster.nodes, 5);
@@ -256,7 +252,7 @@ fn actions_on_a_fleet_take_effect_on_time() {
         .unzip();
     let mut fleet = launch(pipes).expect("both agents connect");
     assert_eq!(fleet.nodes(), 5);
-    assert_eq!(fleet.capabilities().crypto_provider.as_deref(), Some("none"));
+    assert_eq!(fleet.transport_setup().crypto_provider.as_deref(), Some("none"));
 
     let due = fleet.clock() + Duration::from_millis(300);
     for node in 0..5 {

@@ -4,12 +4,12 @@ use std::{collections::VecDeque, net::SocketAddr, ops::Range, time::Duration};
 
 use rumormill_fleet::{EventQueue, encode_report};
 use rumormill_harness::{
-    Action, BootedCluster, Capabilities, Cluster, CounterSnapshot, DeliveryBatch, Inspection,
-    MeasurementSchedule, NoProgress, Registry, RemoteCluster, StateQuery, StateReport, TimedEvent, network,
+    Action, BootedCluster, Cluster, CounterSnapshot, DeliveryBatch, Inspection, MeasurementSchedule,
+    NoProgress, Registry, RemoteCluster, StateQuery, StateReport, TimedEvent, network,
 };
 use rumormill_protocol::{Dot, Error, Event, NodeId, Time, mix};
 use rumormill_results::{MetricGroup, Run, metric};
-use rumormill_scenario::{BackendKind, Clock, Scenario};
+use rumormill_scenario::Case;
 use rumormill_sim::{Template, Threads, address, cluster};
 
 const NODES_PER_AGENT: usize = 7;
@@ -59,11 +59,6 @@ impl RemoteCluster for SimulatedFleet {
 impl Cluster for SimulatedFleet {
     fn addresses(&self) -> Vec<SocketAddr> {
         self.nodes.addresses()
-    }
-
-    /// Claims real time, in which the recorder evicts writes early.
-    fn capabilities(&self) -> Capabilities {
-        Capabilities { clock: Some(Clock::Real), ..self.nodes.capabilities() }
     }
 
     fn now(&self) -> Time {
@@ -129,7 +124,7 @@ fn timed(at_us: u64, node: u32, event: Event) -> TimedEvent {
     TimedEvent { at: Time(at_us * 1_000), node: NodeId(node), event }
 }
 
-fn random_scenario(registry: &Registry, seed: u64) -> Scenario {
+fn random_scenario(registry: &Registry, seed: u64) -> Case {
     let mut state = seed;
     let mut below = |limit: u64| {
         state = mix(state.wrapping_add(1));
@@ -174,10 +169,10 @@ fn random_scenario(registry: &Registry, seed: u64) -> Scenario {
     builder.finish().expect("the scenario is valid")
 }
 
-fn measure(registry: &Registry, scenario: &Scenario, agents: usize) -> Run {
+fn measure(registry: &Registry, scenario: &Case, agents: usize) -> Run {
     let factory = registry.named(&scenario.protocol).expect("the protocol exists");
-    let links = factory.limits(scenario, BackendKind::Sim).expect("the limits are valid");
-    let make = factory.nodes(scenario, BackendKind::Sim);
+    let links = factory.limits(scenario).expect("the limits are valid");
+    let make = factory.nodes(scenario);
     let nodes = scenario.total_nodes();
     let addresses = (0..nodes as u32).map(|node| address(scenario.network.ip, NodeId(node))).collect();
     let idle_timeout = links.quic_idle_timeout();

@@ -105,7 +105,7 @@ impl Shard {
             );
         }
 
-        let state = ShardState::new(context.boot_goal);
+        let state = ShardState::new(context.boot_goal.clone());
         let unsent = UnsentCount::default();
         Ok(Self {
             context,

@@ -61,7 +61,7 @@ impl SteppedShard {
         let nodes: Vec<_> =
             context.members(number).map(|id| context.node(id, ReceiveMode::FedByShard(Vec::new()))).collect();
 
-        let mut state = ShardState::new(context.boot_goal);
+        let mut state = ShardState::new(context.boot_goal.clone());
         state.lag = None;
         state.dials_max = FIRST_DIALS_MAX.div_ceil(context.shards);
 

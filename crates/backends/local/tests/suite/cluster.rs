@@ -22,11 +22,10 @@ fn ten_nodes_boot_and_exchange_messages() {
     let mut cluster = launch(Clock::Real, 10, &inputs);
     assert!(inputs.entries().is_empty(), "nodes send nothing before they are started");
 
-    let capabilities = cluster.capabilities();
-    assert!(capabilities.is_real_time());
-    assert!(capabilities.crypto_provider.is_some());
-    assert!(capabilities.socket_receive_buffer_bytes > Some(0));
-    assert!(capabilities.socket_send_buffer_bytes > Some(0));
+    let transport_setup = cluster.transport_setup();
+    assert!(transport_setup.crypto_provider.is_some());
+    assert!(transport_setup.socket_receive_buffer_bytes > Some(0));
+    assert!(transport_setup.socket_send_buffer_bytes > Some(0));
 
     warm(&mut cluster);
     run_until(&mut cluster, |cluster| {

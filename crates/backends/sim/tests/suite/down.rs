@@ -1,6 +1,7 @@
 //! Nodes that are down send nothing, but a graceful leave still gets out.
 
 use rumormill_harness::NoProgress;
+use rumormill_protocol::SubjectKind;
 use rumormill_sim::build_variant;
 
 use crate::simulated::{registry, simulate};
@@ -31,7 +32,7 @@ fn sent_bytes(protocol: &str, kind: &str) -> Vec<u64> {
 
 #[test]
 fn a_node_that_is_down_sends_nothing_in_any_protocol() {
-    for protocol in registry().names() {
+    for protocol in registry().names(SubjectKind::Linked) {
         for kind in ["leave", "crash"] {
             let sent = sent_bytes(protocol, kind);
             assert!(sent[..8].iter().all(|bytes| *bytes > 0), "{protocol}, {kind}: {sent:?}");

@@ -1,5 +1,6 @@
 //! Every setting either has an effect or is reported as unused.
 
+use rumormill_protocol::SubjectKind;
 use rumormill_results::{Diagnostic, MetricGroup, Run};
 use rumormill_sim::build_variant;
 
@@ -70,7 +71,7 @@ fn no_key_is_ignored_silently() {
 #[test]
 fn only_a_protocol_with_consensus_accepts_proposals() {
     let registry = registry();
-    for protocol in registry.names() {
+    for protocol in registry.names(SubjectKind::Linked) {
         let mut builder = registry.builder();
         builder.apply_preset("idle").expect("a preset");
         for setting in ["on=sim", "workload.proposals_per_second=1", &format!("protocol={protocol}")] {

@@ -15,12 +15,10 @@ fn presets_have_no_unused_settings() {
         let mut builder = registry.builder();
         builder.apply_preset(preset).expect("a preset");
         builder.set("on=sim").expect("a backend");
-        for point in
-            builder.into_matrix(rumormill_scenario::ScenarioBuilder::finish).expect("a valid scenario").cases
-        {
-            let factory = registry.named(&point.scenario.protocol).expect("a protocol");
-            let sim = Arc::new(Sim::from_settings(&point.scenario.run));
-            let unused = Variant::new(point.scenario, factory, sim).unused_settings(&registry);
+        for point in builder.into_matrix(|_| Ok(())).expect("a valid scenario").cases {
+            let factory = registry.named(&point.protocol).expect("a protocol");
+            let sim = Arc::new(Sim::default());
+            let unused = Variant::new(point, Some(factory), sim).unused_settings(&registry);
             assert_eq!(unused, [""; 0], "{preset}");
         }
     }

@@ -1,5 +1,6 @@
 //! Writes at fixed times (`[[write]]`).
 
+use rumormill_protocol::SubjectKind;
 use rumormill_results::{Run, Statistic, metric};
 
 use crate::simulated::{registry, simulate};
@@ -31,7 +32,7 @@ fn a_writer_sends_all_its_values_over_one_uplink() {
 
 #[test]
 fn all_protocols_spread_the_writes_of_one_node() {
-    for protocol in registry().names() {
+    for protocol in registry().names(SubjectKind::Linked) {
         let variant = measure(&format!(
             r#"
             protocol = "{protocol}"

@@ -3,14 +3,14 @@
 use std::time::Duration;
 
 use rumormill_protocol::PoolConfig;
-use rumormill_scenario::{BackendKind, Scenario};
+use rumormill_scenario::Case;
 
 use crate::simulated::registry;
 
-fn limits(scenario: &Scenario, backend: BackendKind) -> PoolConfig {
+fn limits(scenario: &Case) -> PoolConfig {
     let registry = registry();
     let factory = registry.named(&scenario.protocol).expect("a protocol");
-    factory.limits(scenario, backend).expect("any number of nodes fits")
+    factory.limits(scenario).expect("any number of nodes fits")
 }
 
 #[test]
@@ -21,7 +21,7 @@ fn connections_stay_open_between_two_probes() {
         builder.apply_preset("idle").expect("a preset");
         builder.set(&format!("node.preset={preset}")).expect("a valid setting");
         let scenario = builder.finish().expect("a valid scenario");
-        let links = limits(&scenario, BackendKind::Local);
+        let links = limits(&scenario);
         assert_eq!(links.idle_timeout, idle_timeout, "{preset}");
     }
 }

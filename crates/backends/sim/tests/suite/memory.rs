@@ -1,7 +1,7 @@
 //! Memory estimates.
 
 use rumormill_harness::NodeFactory;
-use rumormill_scenario::Scenario;
+use rumormill_scenario::Case;
 use rumormill_sim::Sim;
 
 use crate::simulated::registry;
@@ -10,12 +10,13 @@ fn factory(protocol: &str) -> NodeFactory {
     registry().named(protocol).expect("a protocol").clone()
 }
 
-fn scenario(settings: &[&str]) -> (Scenario, Sim) {
+fn scenario(settings: &[&str]) -> (Case, Sim) {
     let mut builder = registry().builder();
     builder.apply_preset("idle").expect("a preset");
     settings.iter().for_each(|setting| builder.set(setting).expect("a valid setting"));
+    builder.set("on=sim").expect("a backend");
     let scenario = builder.finish().expect("a valid scenario");
-    let sim = Sim::from_settings(&scenario.run);
+    let sim = Sim::default();
     (scenario, sim)
 }
 
@@ -56,9 +57,10 @@ fn the_estimate_covers_large_states() {
         builder.apply_preset(preset).expect("a preset");
         let cluster = format!("nodes = {nodes}, keys_per_node = {keys}, value_bytes = {value_bytes}");
         builder.overlay(&format!("on = 'sim'\ncluster = {{ {cluster} }}")).expect("valid settings");
+        builder.set("on=sim").expect("a backend");
         let scenario = builder.finish().expect("a valid scenario");
 
-        let estimate = Sim::from_settings(&scenario.run).memory_bytes(&scenario, &factory("rumormill"));
+        let estimate = Sim::default().memory_bytes(&scenario, &factory("rumormill"));
         let ratio = estimate / (measured * 1e6);
         assert!((0.95..1.7).contains(&ratio), "{preset}, {cluster}: {ratio}");
     }
@@ -67,15 +69,14 @@ fn the_estimate_covers_large_states() {
 #[test]
 fn the_memory_error_suggests_a_cluster_size_that_fits() {
     for (protocol, fits) in [("memberlist", 34_000), ("rumormill", 640_000)] {
-        let (mut scenario, sim) =
-            scenario(&[&format!("protocol={protocol}"), "cluster.nodes=1000000", "on=sim"]);
+        let (scenario, sim) = scenario(&[&format!("protocol={protocol}"), "cluster.nodes=1000000", "on=sim"]);
         let message = sim
             .check_memory(&scenario, &factory(protocol), 16e9)
             .expect_err("capacity should be exceeded")
             .to_string();
         assert!(message.contains(&format!(" {fits} ")), "{message}");
 
-        scenario.plan.nodes = fits;
+        let scenario = scenario.derive(|settings| settings.cluster.nodes = fits).expect("a valid size");
         assert_eq!(sim.check_memory(&scenario, &factory(protocol), 16e9), Ok(()));
     }
 }

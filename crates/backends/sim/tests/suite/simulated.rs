@@ -11,8 +11,9 @@ pub(crate) fn registry() -> Registry {
 }
 
 /// Simulates a single-variant scenario.
-pub(crate) fn simulate(builder: ScenarioBuilder) -> Run {
+pub(crate) fn simulate(mut builder: ScenarioBuilder) -> Run {
     let registry = registry();
+    builder.set("on=sim").expect("a backend");
     let scenario = builder.finish().expect("a valid scenario");
     let variant = build_variant(scenario, &registry).expect("the protocol can run it");
     variant.measure_with_origin(&registry, &mut NoProgress).expect("the run succeeds")

@@ -19,8 +19,10 @@ fn measure(settings: &[&str]) -> Run {
 
     let scenario = builder.finish().expect("a valid scenario");
     let factory = registry.named(&scenario.protocol).expect("a protocol");
-    let backend = Sim::from_settings(&scenario.run);
-    Variant::new(scenario, factory, Arc::new(backend)).measure(&mut NoProgress).expect("the run succeeds")
+    let backend = Sim::default();
+    Variant::new(scenario, Some(factory), Arc::new(backend))
+        .measure(&mut NoProgress)
+        .expect("the run succeeds")
 }
 
 #[test]

@@ -28,8 +28,10 @@ fn measure_on(shards: usize, settings: &[&str], more: &[&str]) -> Run {
 
     let scenario = builder.finish().expect("a valid scenario");
     let factory = registry.named(&scenario.protocol).expect("a protocol");
-    let backend = Sim { shards: Some(shards), ..Sim::from_settings(&scenario.run) };
-    Variant::new(scenario, factory, Arc::new(backend)).measure(&mut NoProgress).expect("the run succeeds")
+    let backend = Sim { shards: Some(shards), ..Sim::default() };
+    Variant::new(scenario, Some(factory), Arc::new(backend))
+        .measure(&mut NoProgress)
+        .expect("the run succeeds")
 }
 
 fn measure(settings: &[&str], more: &[&str]) -> Run {

@@ -2,6 +2,7 @@
 
 use std::{ops::RangeInclusive, thread};
 
+use rumormill_protocol::SubjectKind;
 use rumormill_results::{Run, Statistic, metric};
 
 use crate::simulated::{registry, simulate};
@@ -72,7 +73,7 @@ fn detection_is_the_same_after_the_default_warm_up_and_after_ten_minutes() {
     let registry = registry();
     let found: Vec<String> = thread::scope(|scope| {
         let mut threads = Vec::new();
-        for protocol in registry.names() {
+        for protocol in registry.names(SubjectKind::Linked) {
             threads.extend([CRASH, PAUSE].map(|fault| scope.spawn(move || differences(protocol, fault))));
         }
         threads.into_iter().flat_map(|thread| thread.join().expect("the runs end")).collect()

@@ -5,7 +5,7 @@ use std::time::Duration;
 use rumormill_protocol::{Error, MessageCategory, NodeId};
 use rumormill_recorder::Recorder;
 use rumormill_results::{Phase, Problem, Run, metric};
-use rumormill_scenario::Scenario;
+use rumormill_scenario::Case;
 
 use super::{BootedCluster, COLLECT_INTERVAL, Runner, ending_of};
 use crate::{dispatch::Dispatcher, stop::Abort};
@@ -23,24 +23,24 @@ const WINDOW_MIN: Duration = Duration::from_secs(1);
 impl BootedCluster<'_> {
     /// Runs the crash round for the scenario just [measured](Self::measure) and adds its detection metrics to
     /// the result. It is skipped if the nodes don't report failures. No measurement may follow it.
-    pub(crate) fn measure_crashes(&mut self, scenario: &Scenario, run: &mut Run) -> Result<(), Error> {
-        if !scenario.phases.crash_round || self.is_interrupted || !run.reports_failures() {
+    pub(crate) fn measure_crashes(&mut self, case: &Case, run: &mut Run) -> Result<(), Error> {
+        if !case.phases.crash_round || self.is_interrupted || !run.reports_failures() {
             return Ok(());
         }
 
-        let quiet = quiet_scenario(scenario);
+        let quiet = case.crash_round();
         let warm_up_at = self.warm_up_at;
         self.state.at = warm_up_at;
         let recorder = Recorder::new(&quiet, &self.state);
 
-        let nodes = (0..scenario.total_nodes() as u32).map(NodeId);
+        let nodes = (0..case.total_nodes() as u32).map(NodeId);
         let live_nodes: Vec<_> = nodes.filter(|&node| recorder.is_up(node)).collect();
         let has_recovered = self.has_recovered && run.metrics.count(metric::UNDETECTED) == 0;
         if !has_recovered || live_nodes.len() < 2 {
             run.verdict.add(Problem::NoCrashRound);
             return Ok(());
         }
-        let victims = scenario.crash_round_victims(&live_nodes);
+        let victims = case.crash_round_victims(&live_nodes);
         let mut runner = self.runner(&quiet, recorder);
 
         runner.ticker.begin(Phase::Crashes, runner.cluster.now(), None);
@@ -66,24 +66,9 @@ impl BootedCluster<'_> {
     }
 }
 
-/// Removes writes, proposals, faults and churn, and extends the measured phase to cover the crash round.
-fn quiet_scenario(scenario: &Scenario) -> Scenario {
-    let mut quiet = Scenario { writes: Vec::new(), stages: Vec::new(), ..scenario.clone() };
-    quiet.faults.clear();
-    quiet.plan.faults.clear();
-    quiet.plan.joins.clear();
-    quiet.plan.leaves.clear();
-    quiet.workload.trace = None;
-    quiet.workload.writes_per_second = 0.0;
-    quiet.workload.proposals_per_second = 0.0;
-    quiet.phases.measure +=
-        scenario.phases.cool_down + scenario.drain_duration_max() + scenario.crash_round_duration_max();
-    quiet
-}
-
 impl Runner<'_, '_> {
     fn run_round(&mut self, victims: &[NodeId]) -> Result<(), Abort> {
-        let deadline = self.cluster.now() + self.scenario.phases.cool_down;
+        let deadline = self.cluster.now() + self.case.phases.cool_down;
         while self.still_sends_deltas()? && self.cluster.now() < deadline {}
 
         self.catch_up()?;
@@ -100,7 +85,7 @@ impl Runner<'_, '_> {
             self.act_on_all(at, actions)?;
         }
 
-        let deadline = self.cluster.now() + self.scenario.phases.cool_down;
+        let deadline = self.cluster.now() + self.case.phases.cool_down;
         while self.cluster.now() < deadline
             && !(self.sent_transitions.is_empty() && self.recorder.all_crashes_detected())
         {
@@ -110,7 +95,7 @@ impl Runner<'_, '_> {
     }
 
     fn advance_periods(&mut self, periods: u32) -> Result<(), Abort> {
-        self.advance(self.cluster.now() + WINDOW_MIN.max(self.scenario.node.capabilities.period * periods))
+        self.advance(self.cluster.now() + WINDOW_MIN.max(self.case.subject().period * periods))
     }
 
     /// Runs the cluster for [`IDLE_PERIODS`], and returns whether any node sent a delta.

@@ -14,7 +14,7 @@ const INTERRUPTED_DRAIN_MAX: Duration = Duration::from_secs(20);
 impl Runner<'_, '_> {
     /// Extends the cool-down until the missing writes have arrived or are evidently stuck.
     pub(super) fn drain_writes(&mut self) -> Result<(), Abort> {
-        let duration = self.scenario.phases.cool_down + self.scenario.drain_duration_max();
+        let duration = self.case.phases.cool_down + self.case.drain_duration_max();
         let end = self.measurement_schedule.measured.end + duration;
         self.ticker.extend_phase(duration);
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use rumormill_protocol::Time;
-use rumormill_scenario::Scenario;
+use rumormill_scenario::Case;
 
 use super::Runner;
 use crate::{
@@ -31,11 +31,11 @@ impl Runner<'_, '_> {
     /// Waits for all reports up to `stop` while continuing to send actions, so that one slow agent doesn't
     /// starve the others.
     pub(super) fn send_ahead_until_reported(&mut self, stop: Time) -> Result<(), Abort> {
-        let lead = lead(self.scenario);
+        let lead = lead(self.case);
         // Limit how far we run ahead of the reports, which bounds the queues on a slow connection.
         let end = self.measurement_schedule.measured.end
-            + self.scenario.phases.cool_down
-            + self.scenario.drain_duration_max();
+            + self.case.phases.cool_down
+            + self.case.drain_duration_max();
         let last = (stop + 2 * lead).min(end);
 
         loop {
@@ -87,8 +87,8 @@ impl Runner<'_, '_> {
 }
 
 /// How far in advance to send actions.
-fn lead(scenario: &Scenario) -> Duration {
+fn lead(case: &Case) -> Duration {
     let bytes_per_second =
-        scenario.peak_writes_per_second() * (scenario.workload.write_bytes + BYTES_PER_WRITE) as f64;
+        case.peak_writes_per_second() * (case.workload.write_bytes + BYTES_PER_WRITE) as f64;
     Duration::from_secs_f64(WAITING_BYTES_MAX / bytes_per_second.max(1.0)).clamp(LEAD_MIN, OUTAGE_MAX)
 }

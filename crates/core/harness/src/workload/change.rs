@@ -6,7 +6,7 @@ use rand::RngExt;
 use rumormill_protocol::{
     Key, NodeId, Random, RandomStream, Value, derive_seed, is_multi_writer, mix, seeded_rng,
 };
-use rumormill_scenario::{Scenario, Values};
+use rumormill_scenario::{Case, Values};
 use serde::de::IgnoredAny;
 
 use super::entries;
@@ -16,7 +16,7 @@ const CONTINUATION: RangeInclusive<u8> = 0x80..=0xbf;
 
 /// The current value of each key that may be written.
 pub(super) struct Changes<'a> {
-    scenario: &'a Scenario,
+    case: &'a Case,
     /// A separate stream, so that the times, writers and keys don't depend on the fraction.
     random: Random,
     /// By owner and key. Shared keys have no owner.
@@ -27,14 +27,13 @@ pub(super) struct Changes<'a> {
 }
 
 impl<'a> Changes<'a> {
-    pub(super) fn new(scenario: &'a Scenario) -> Self {
-        let nodes = (0..scenario.total_nodes() as u32).map(NodeId);
-        let initial = nodes
-            .filter(|node| scenario.writer_index(*node).is_some())
-            .flat_map(|node| entries(scenario, node));
+    pub(super) fn new(case: &'a Case) -> Self {
+        let nodes = (0..case.total_nodes() as u32).map(NodeId);
+        let initial =
+            nodes.filter(|node| case.writer_index(*node).is_some()).flat_map(|node| entries(case, node));
         Self {
-            scenario,
-            random: seeded_rng(derive_seed(scenario.run.seed, RandomStream::Changes, None)),
+            case,
+            random: seeded_rng(derive_seed(case.run.seed, RandomStream::Changes, None)),
             values: initial.map(|entry| (slot(entry.dot.writer, &entry.key), entry.value)).collect(),
             written_bytes: 0,
             changed_bytes: 0,
@@ -43,14 +42,14 @@ impl<'a> Changes<'a> {
 
     /// Derives a key's next value. Returns `None` if it has no value, or if the write needs another size.
     pub(super) fn alter(&mut self, writer: NodeId, key: &Key, bytes: usize) -> Option<Value> {
-        let workload = &self.scenario.workload;
+        let workload = &self.case.workload;
         let slot = slot(writer, key);
         let previous = self
             .values
             .get(&slot)
             .filter(|value| value.len() == bytes || workload.values.file().is_some())?;
 
-        let owner = derive_seed(self.scenario.run.seed, RandomStream::Changes, slot.0);
+        let owner = derive_seed(self.case.run.seed, RandomStream::Changes, slot.0);
         let place = key.bytes().fold(owner, |hash, byte| mix(hash ^ u64::from(byte)));
         // A short random value can be valid UTF-8 by chance.
         let is_text = workload.values != Values::Random && str::from_utf8(previous).is_ok();

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use rumormill_protocol::{Error, NodeId, Value, mix, units};
 use rumormill_results::Problem;
-use rumormill_scenario::Scenario;
+use rumormill_scenario::Case;
 
 use super::entries;
 
@@ -21,9 +21,9 @@ const SAMPLE_BYTES_ADVISED: usize = 10 * DICTIONARY_BYTES;
 const SAMPLE_BYTES_MAX: usize = 2 << 20;
 
 /// Checks that all nodes or none use a dictionary, and that there is enough data for one.
-pub(crate) fn check(scenario: &Scenario) -> Result<(), Error> {
-    let uses_dictionary = scenario.node.capabilities.uses_dictionary;
-    if scenario.groups.iter().any(|group| group.node.capabilities.uses_dictionary != uses_dictionary) {
+pub(crate) fn check(case: &Case) -> Result<(), Error> {
+    let uses_dictionary = case.subject().uses_dictionary;
+    if case.subjects().any(|subject| subject.uses_dictionary != uses_dictionary) {
         return Err(Error::input("nodes with and without a dictionary can't talk to each other")
             .hint("remove `group.node.compression`"));
     }
@@ -31,9 +31,9 @@ pub(crate) fn check(scenario: &Scenario) -> Result<(), Error> {
         return Ok(());
     }
 
-    let samples = samples(scenario);
+    let samples = samples(case);
     let bytes: usize = samples.iter().map(|value| value.len()).sum();
-    if samples.len() < SAMPLES_MIN || bytes < SAMPLE_BYTES_MIN || train(scenario).is_none() {
+    if samples.len() < SAMPLES_MIN || bytes < SAMPLE_BYTES_MIN || train(case).is_none() {
         let problem = format!(
             "the initial state is too small to train a dictionary: {} distinct values with {}",
             samples.len(),
@@ -49,25 +49,25 @@ pub(crate) fn check(scenario: &Scenario) -> Result<(), Error> {
 }
 
 /// Warns if the dictionary would hold more than a tenth of the state.
-pub(crate) fn problem(scenario: &Scenario) -> Option<Problem> {
-    let samples = scenario.node.capabilities.uses_dictionary.then(|| samples(scenario))?;
+pub(crate) fn problem(case: &Case) -> Option<Problem> {
+    let samples = case.subject().uses_dictionary.then(|| samples(case))?;
     let training_bytes = samples.iter().map(|value| value.len() as u64).sum();
     let needed_bytes = SAMPLE_BYTES_ADVISED as u64;
     (training_bytes < needed_bytes).then_some(Problem::SmallTrainingSet { training_bytes, needed_bytes })
 }
 
 /// Returns the nodes' dictionary, if they use one. It depends only on the scenario, so each agent trains its own.
-pub(crate) fn train(scenario: &Scenario) -> Option<Vec<u8>> {
-    if !scenario.node.capabilities.uses_dictionary {
+pub(crate) fn train(case: &Case) -> Option<Vec<u8>> {
+    if !case.subject().uses_dictionary {
         return None;
     }
-    zstd::dict::from_samples(&samples(scenario), DICTIONARY_BYTES).ok()
+    zstd::dict::from_samples(&samples(case), DICTIONARY_BYTES).ok()
 }
 
 /// Distinct initial values from across the cluster.
-fn samples(scenario: &Scenario) -> Vec<Value> {
-    let nodes = (0..scenario.cluster.nodes as u32).map(NodeId);
-    let values = nodes.flat_map(|node| entries(scenario, node)).map(|entry| entry.value);
+fn samples(case: &Case) -> Vec<Value> {
+    let nodes = (0..case.cluster.nodes as u32).map(NodeId);
+    let values = nodes.flat_map(|node| entries(case, node)).map(|entry| entry.value);
     let one_in = values.clone().map(|value| value.len()).sum::<usize>().div_ceil(SAMPLE_BYTES_MAX);
 
     let drawn = (0..).zip(values).filter(|(index, _)| mix(*index).is_multiple_of(one_in as u64));

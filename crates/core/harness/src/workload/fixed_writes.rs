@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use rand::RngExt;
 use rumormill_protocol::{NodeId, Random, RandomStream, Time, derive_seed, seeded_rng};
-use rumormill_scenario::Scenario;
+use rumormill_scenario::Case;
 
 use super::{
     StepGenerator, Writers, WrittenValues,
@@ -54,20 +54,20 @@ impl Burst {
 }
 
 impl FixedWriteGenerator {
-    pub(super) fn new(scenario: &Scenario, measured: Time, writers: &Writers) -> Self {
+    pub(super) fn new(case: &Case, measured: Time, writers: &Writers) -> Self {
         let mut batches = VecDeque::new();
-        for write in scenario.writes.iter().filter(|write| writers.any_at(measured + write.at)) {
+        for write in case.writes.iter().filter(|write| writers.any_at(measured + write.at)) {
             batches.push_back(PendingWrites {
                 at: measured + write.at,
                 writer: write.node,
                 count: write.count,
-                bytes: write.bytes.unwrap_or(scenario.workload.write_bytes),
+                bytes: write.bytes.unwrap_or(case.workload.write_bytes),
             });
         }
 
-        let seed = scenario.run.seed;
+        let seed = case.run.seed;
         let random = seeded_rng(derive_seed(seed, RandomStream::FixedWrites, None));
-        Self { seed, random, keys: Keys::new(scenario), bursts: BTreeMap::new(), batches }
+        Self { seed, random, keys: Keys::new(case), bursts: BTreeMap::new(), batches }
     }
 }
 

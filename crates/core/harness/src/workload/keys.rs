@@ -2,7 +2,7 @@
 
 use rand::RngExt;
 use rumormill_protocol::{Key, Random, SHARED_KEY_PREFIX};
-use rumormill_scenario::Scenario;
+use rumormill_scenario::Case;
 
 /// The key space: each writer's private keys, plus the hot keys that all writers share.
 pub(super) struct Keys {
@@ -20,11 +20,11 @@ pub(super) enum KeyIndex {
 }
 
 impl Keys {
-    pub(super) fn new(scenario: &Scenario) -> Self {
+    pub(super) fn new(case: &Case) -> Self {
         Self {
-            private_count: u32::try_from(scenario.cluster.keys_per_node).unwrap_or(u32::MAX),
-            shared_count: u32::try_from(scenario.workload.hot_keys).unwrap_or(u32::MAX),
-            shared_fraction: scenario.workload.hot_fraction,
+            private_count: u32::try_from(case.cluster.keys_per_node).unwrap_or(u32::MAX),
+            shared_count: u32::try_from(case.workload.hot_keys).unwrap_or(u32::MAX),
+            shared_fraction: case.workload.hot_fraction,
         }
     }
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use rand::{RngExt, seq::SliceRandom};
 use rumormill_protocol::{NodeId, Random, RandomStream, Time, derive_seed, seeded_rng};
-use rumormill_scenario::Scenario;
+use rumormill_scenario::Case;
 
 use super::{StepGenerator, Writers, WrittenValues, values::random_value};
 use crate::schedule::ScheduledStep;
@@ -26,14 +26,14 @@ pub(super) struct Proposals {
 }
 
 impl Proposals {
-    pub(super) fn new(scenario: &Scenario, measured: Time) -> Self {
+    pub(super) fn new(case: &Case, measured: Time) -> Self {
         let mut proposals = Self {
-            random: seeded_rng(derive_seed(scenario.run.seed, RandomStream::Proposals, None)),
-            per_second: scenario.workload.proposals_per_second,
-            nodes: scenario.cluster.nodes as u32,
-            proposers: scenario.workload.proposers,
+            random: seeded_rng(derive_seed(case.run.seed, RandomStream::Proposals, None)),
+            per_second: case.workload.proposals_per_second,
+            nodes: case.cluster.nodes as u32,
+            proposers: case.workload.proposers,
             slot: 0,
-            end: measured + scenario.phases.measure,
+            end: measured + case.phases.measure,
             next_at: None,
         };
         proposals.next_at = proposals.draw_time_after(measured);

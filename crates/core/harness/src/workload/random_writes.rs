@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use rand::RngExt;
 use rumormill_protocol::{Random, RandomStream, Time, derive_seed, seeded_rng};
-use rumormill_scenario::{Scenario, WriteStage};
+use rumormill_scenario::{Case, WriteStage};
 
 use super::{
     StepGenerator, Writers, WrittenValues,
@@ -32,22 +32,22 @@ pub(super) struct RandomWrites {
 impl RandomWrites {
     /// Creates the generator for a phase that begins at `start`. `purpose` selects the random stream.
     pub(super) fn new(
-        scenario: &Scenario,
+        case: &Case,
         start: Time,
         stages: Vec<WriteStage>,
         purpose: RandomStream,
         writers: &Writers,
     ) -> Self {
-        let mut random = seeded_rng(derive_seed(scenario.run.seed, purpose, None));
-        let even_offset = if scenario.workload.round_robin { Some(random.random()) } else { None };
+        let mut random = seeded_rng(derive_seed(case.run.seed, purpose, None));
+        let even_offset = if case.workload.round_robin { Some(random.random()) } else { None };
 
         let mut writes = Self {
             random,
             even_offset,
-            bytes: scenario.workload.write_bytes,
-            delete_fraction: scenario.workload.delete_fraction,
-            keys: Keys::new(scenario),
-            slots: Box::new(slots(stages, start, &scenario.workload)),
+            bytes: case.workload.write_bytes,
+            delete_fraction: case.workload.delete_fraction,
+            keys: Keys::new(case),
+            slots: Box::new(slots(stages, start, &case.workload)),
             times: Vec::new(),
         };
         writes.draw_times(writers);

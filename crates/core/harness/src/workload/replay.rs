@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use rumormill_protocol::{NodeKind, Random, RandomStream, Time, derive_seed, seeded_rng};
-use rumormill_scenario::{Scenario, Trace, TraceValue, TraceWrite};
+use rumormill_protocol::{Random, RandomStream, Time, derive_seed, seeded_rng};
+use rumormill_scenario::{Case, Trace, TraceValue, TraceWrite};
 
 use super::{StepGenerator, Writers, WrittenValues, key};
 use crate::schedule::ScheduledStep;
@@ -26,16 +26,15 @@ pub(super) struct Replay {
 
 impl Replay {
     /// Creates the generator for a run whose warm-up begins at `start`.
-    pub(super) fn new(scenario: &Scenario, trace: &Trace, start: Time) -> Self {
+    pub(super) fn new(case: &Case, trace: &Trace, start: Time) -> Self {
         let mut writes = trace.writes();
         Self {
             trace: trace.clone(),
-            origin: start + (scenario.phases.warm_up - trace.warm_up),
-            duration: trace.warm_up + scenario.phases.measure,
-            nodes: scenario.cluster.nodes,
-            hides_keys: scenario.node.kind != NodeKind::Protocol
-                || scenario.node.capabilities.write_bytes_max.is_some(),
-            random: seeded_rng(derive_seed(scenario.run.seed, RandomStream::FixedWrites, None)),
+            origin: start + (case.phases.warm_up - trace.warm_up),
+            duration: trace.warm_up + case.phases.measure,
+            nodes: case.cluster.nodes,
+            hides_keys: case.subject().is_external() || case.subject().write_bytes_max.is_some(),
+            random: seeded_rng(derive_seed(case.run.seed, RandomStream::FixedWrites, None)),
             next: writes.next(),
             rest: Box::new(writes),
         }

@@ -5,9 +5,9 @@
 
 use std::collections::BTreeSet;
 
-use rumormill_protocol::{MessageCategory, NodeKind, Value};
+use rumormill_protocol::{MessageCategory, Value};
 use rumormill_results::{Problem, Run, Statistic, metric};
-use rumormill_scenario::Scenario;
+use rumormill_scenario::Case;
 
 /// The relative error in bandwidth that deserves a warning.
 const ERROR_MAX: f64 = 0.1;
@@ -81,10 +81,10 @@ impl Sample {
     }
 
     /// Returns a warning if more values could change this run's bandwidth by [`ERROR_MAX`].
-    pub(super) fn problem(&self, scenario: &Scenario, run: &Run) -> Option<Problem> {
-        let page = self.page(scenario, run);
+    pub(super) fn problem(&self, case: &Case, run: &Run) -> Option<Problem> {
+        let page = self.page(case, run);
         let batch = Message::batch(run);
-        let error = self.compression_error(run, &page, &batch).max(self.size_error(self.file_count));
+        let error = self.compression_error(case, run, &page, &batch).max(self.size_error(self.file_count));
         if error < ERROR_MAX {
             return None;
         }
@@ -100,10 +100,10 @@ impl Sample {
     }
 
     /// A page of the full state, halfway through the measured phase.
-    fn page(&self, scenario: &Scenario, run: &Run) -> Message {
-        let initial = scenario.owner_count() as f64 * scenario.cluster.keys_per_node as f64;
+    fn page(&self, case: &Case, run: &Run) -> Message {
+        let initial = case.owner_count() as f64 * case.cluster.keys_per_node as f64;
         let written = (self.used - initial - run.metrics.count(metric::WRITES) as f64 / 2.0).max(0.0);
-        let keys = (initial + written.min(scenario.workload.hot_keys as f64)).max(1.0);
+        let keys = (initial + written.min(case.workload.hot_keys as f64)).max(1.0);
 
         // Writes pick keys at random, so a value survives `n` writes with probability `exp(-n / keys)`. Ages
         // with that distribution coincide as often as uniform ones over twice as many values. A replica
@@ -116,9 +116,9 @@ impl Sample {
     }
 
     /// The fraction of the true bandwidth that duplicates saved.
-    fn compression_error(&self, run: &Run, page: &Message, batch: &Message) -> f64 {
+    fn compression_error(&self, case: &Case, run: &Run, page: &Message, batch: &Message) -> f64 {
         // The messages of libraries and programs are opaque, so assume the worst.
-        if NodeKind::from_name(&run.labels.protocol) != NodeKind::Protocol {
+        if case.subject().is_external() {
             return page.duplicates(self.distinct) * self.duplicate_saving;
         }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use rand::{Rng, RngExt};
 use rumormill_protocol::{Key, NodeId, Random, RandomStream, Value, derive_seed, seeded_rng};
 use rumormill_results::{Problem, Run, ValueFileStats};
-use rumormill_scenario::{Scenario, Values};
+use rumormill_scenario::{Case, Values};
 
 use super::{
     change::Changes,
@@ -42,13 +42,13 @@ pub(crate) struct ShuffledFile<'a> {
 impl<'a> ValueSource<'a> {
     /// # Panics
     /// If the values file hasn't been loaded, which [`check`](crate::comparison::check) rules out.
-    pub(crate) fn new(scenario: &'a Scenario) -> Self {
-        match &scenario.workload.values {
+    pub(crate) fn new(case: &'a Case) -> Self {
+        match &case.workload.values {
             Values::Random => Self::Random,
             Values::Json => Self::Json,
             Values::File(file) => {
                 let values = file.content().expect("the scenario was checked");
-                Self::File(ShuffledFile::new(values, scenario.run.seed))
+                Self::File(ShuffledFile::new(values, case.run.seed))
             }
         }
     }
@@ -118,10 +118,10 @@ pub(crate) struct WrittenValues<'a> {
 }
 
 impl<'a> WrittenValues<'a> {
-    pub(crate) fn new(scenario: &'a Scenario) -> Self {
-        let next_number = scenario.owner_count() as u64 * scenario.cluster.keys_per_node as u64;
-        let changes = (scenario.workload.change < 1.0).then(|| Changes::new(scenario));
-        Self { source: ValueSource::new(scenario), next_number, changes, deletable: DeletableKeys::default() }
+    pub(crate) fn new(case: &'a Case) -> Self {
+        let next_number = case.owner_count() as u64 * case.cluster.keys_per_node as u64;
+        let changes = (case.workload.change < 1.0).then(|| Changes::new(case));
+        Self { source: ValueSource::new(case), next_number, changes, deletable: DeletableKeys::default() }
     }
 
     /// Puts a new or altered value, which is `bytes` long unless it comes from a file.
@@ -147,7 +147,7 @@ impl<'a> WrittenValues<'a> {
     }
 
     /// Describes the values in a finished run's result, and warns if there were too few values or keys.
-    pub(crate) fn report(&self, scenario: &Scenario, run: &mut Run) {
+    pub(crate) fn report(&self, case: &Case, run: &mut Run) {
         run.conditions.workload.changed_fraction = self.changes.as_ref().and_then(Changes::fraction);
         if let Some(problem) = self.deletable.problem() {
             run.verdict.add(problem);
@@ -155,7 +155,7 @@ impl<'a> WrittenValues<'a> {
 
         let ValueSource::File(file) = self.source else { return };
         let sample = Sample::new(file.cycle(), self.next_number as usize);
-        let problem = sample.and_then(|sample| sample.problem(scenario, run));
+        let problem = sample.and_then(|sample| sample.problem(case, run));
 
         if run.conditions.workload.values.is_empty() {
             return;
@@ -171,8 +171,8 @@ impl<'a> WrittenValues<'a> {
 }
 
 /// The index of a node's first initial value, or `None` if it starts without keys.
-pub(crate) fn first_number(scenario: &Scenario, node: NodeId) -> Option<u64> {
-    Some(scenario.owner_index(node)? as u64 * scenario.cluster.keys_per_node as u64)
+pub(crate) fn first_number(case: &Case, node: NodeId) -> Option<u64> {
+    Some(case.owner_index(node)? as u64 * case.cluster.keys_per_node as u64)
 }
 
 #[cfg(test)]

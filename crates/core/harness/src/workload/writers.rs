@@ -7,7 +7,7 @@ use std::{
 
 use rand::{RngExt, seq::SliceRandom};
 use rumormill_protocol::{NodeId, Random, RandomStream, Time, derive_seed, seeded_rng};
-use rumormill_scenario::Scenario;
+use rumormill_scenario::Case;
 
 /// A scenario's writers. Each is eligible whenever it is up, including after a restart or a late join.
 pub(crate) struct Writers {
@@ -20,15 +20,15 @@ pub(crate) struct Writers {
 }
 
 impl Writers {
-    pub(crate) fn new(scenario: &Scenario, down: BTreeMap<NodeId, Vec<Range<Time>>>) -> Self {
-        let mut nodes: Vec<_> = (0..scenario.total_nodes() as u32).map(NodeId).collect();
-        nodes.retain(|&node| scenario.writer_index(node).is_some());
+    pub(crate) fn new(case: &Case, down: BTreeMap<NodeId, Vec<Range<Time>>>) -> Self {
+        let mut nodes: Vec<_> = (0..case.total_nodes() as u32).map(NodeId).collect();
+        nodes.retain(|&node| case.writer_index(node).is_some());
         // Skip late joiners that never get to join, as happens in the short steps of a load test.
-        nodes.retain(|node| node.index() < scenario.cluster.nodes || down.contains_key(node));
+        nodes.retain(|node| node.index() < case.cluster.nodes || down.contains_key(node));
 
         let mut turn = None;
-        if scenario.workload.round_robin {
-            nodes.shuffle(&mut seeded_rng(derive_seed(scenario.run.seed, RandomStream::Turns, None)));
+        if case.workload.round_robin {
+            nodes.shuffle(&mut seeded_rng(derive_seed(case.run.seed, RandomStream::Turns, None)));
             turn = Some(0);
         }
         Self { nodes, turn, down }

@@ -10,13 +10,12 @@ use std::{
 };
 
 use rumormill_harness::{
-    Action, Capabilities, Cluster, CounterSnapshot, Impairment, Inspection, NodeSnapshot, Stall, TimedEvent,
+    Action, Cluster, CounterSnapshot, Impairment, Inspection, NodeSnapshot, Stall, TimedEvent,
 };
 use rumormill_protocol::{
     Command, Dot, Error, Event, MessageCategory, MessageSizes, NodeId, RejectReason, Status, Time,
 };
 use rumormill_results::Histogram;
-use rumormill_scenario::Clock;
 
 /// The time for a write to reach all nodes.
 pub(crate) const WRITE_DELAY: Duration = Duration::from_millis(100);
@@ -214,11 +213,6 @@ impl FakeCluster {
 impl Cluster for FakeCluster {
     fn addresses(&self) -> Vec<SocketAddr> {
         self.ids().map(|id| SocketAddr::from((Ipv4Addr::LOCALHOST, id.0 as u16 + 1))).collect()
-    }
-
-    fn capabilities(&self) -> Capabilities {
-        let is_real_time = self.stall.is_some() || self.late_until.is_some();
-        Capabilities { clock: is_real_time.then_some(Clock::Real), ..Capabilities::default() }
     }
 
     fn lag(&mut self) -> Result<Histogram, Error> {

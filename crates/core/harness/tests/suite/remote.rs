@@ -3,12 +3,12 @@
 use std::{collections::VecDeque, net::SocketAddr, time::Duration};
 
 use rumormill_harness::{
-    Action, BootedCluster, Capabilities, Cluster, CounterSnapshot, DeliveryBatch, Inspection,
-    MeasurementSchedule, NoProgress, RemoteCluster, TimedEvent,
+    Action, BootedCluster, Cluster, CounterSnapshot, DeliveryBatch, Inspection, MeasurementSchedule,
+    NoProgress, RemoteCluster, TimedEvent,
 };
 use rumormill_protocol::{Error, NodeId, Time};
 use rumormill_results::{Run, metric};
-use rumormill_scenario::Scenario;
+use rumormill_scenario::Case;
 
 use crate::{fake_cluster::FakeCluster, runner::scenario};
 
@@ -75,10 +75,6 @@ impl Cluster for FakeRemote {
         self.nodes.addresses()
     }
 
-    fn capabilities(&self) -> Capabilities {
-        self.nodes.capabilities()
-    }
-
     fn now(&self) -> Time {
         self.nodes.now()
     }
@@ -122,7 +118,7 @@ impl Cluster for FakeRemote {
     }
 }
 
-fn measure(scenario: &Scenario, cluster: &mut dyn Cluster) -> Run {
+fn measure(scenario: &Case, cluster: &mut dyn Cluster) -> Run {
     let mut progress = NoProgress;
     let mut booted = BootedCluster::boot(scenario, cluster, &mut progress).expect("boot succeeds");
     booted.measure(scenario).expect("the run succeeds")

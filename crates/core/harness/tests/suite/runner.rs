@@ -4,9 +4,9 @@ use std::{cell::Cell, rc::Rc, time::Duration};
 
 use rumormill_harness::{BootedCluster, LiveStatus, Phase, Progress, Stall};
 use rumormill_node::NodeSettings;
-use rumormill_protocol::Time;
+use rumormill_protocol::{Observations, Time};
 use rumormill_results::{AnomalyKind, Run, Statistic, VerdictStatus, metric};
-use rumormill_scenario::{Protocols, RUMORMILL, Scenario, ScenarioBuilder};
+use rumormill_scenario::{Case, Protocols, RUMORMILL, ScenarioBuilder};
 
 use crate::fake_cluster::{DEAD_DELAY, FakeCluster, SUSPECT_DELAY, UPDATE_DELAY, WRITE_DELAY};
 
@@ -53,13 +53,23 @@ fn builder() -> ScenarioBuilder {
     protocols.add::<NodeSettings>(RUMORMILL);
     let mut builder = ScenarioBuilder::new(protocols);
     builder.apply_preset("idle").expect("a preset");
-    builder.set("clock=real").expect("a clock");
+    builder.set("network.latency=0s").expect("a latency");
+    builder.set("on=sim").expect("a backend");
     builder
 }
 
 /// A scenario with ten nodes, measured for 40 s.
-pub(crate) fn scenario(boot: &str, faults: &str) -> Scenario {
+pub(crate) fn scenario(boot: &str, faults: &str) -> Case {
+    resolve(builder(), boot, faults)
+}
+
+fn real_time_scenario(boot: &str, faults: &str) -> Case {
     let mut builder = builder();
+    builder.overlay("on = 'local'\nclock = 'real'").expect("a valid mode");
+    resolve(builder, boot, faults)
+}
+
+fn resolve(mut builder: ScenarioBuilder, boot: &str, faults: &str) -> Case {
     let boot = format!("cluster.boot={boot}");
     let faults = format!("fault=[{faults}]");
     for setting in ["cluster.nodes=10", "workload.writes_per_second=5", "phases.measure=40s", &boot, &faults]
@@ -69,11 +79,11 @@ pub(crate) fn scenario(boot: &str, faults: &str) -> Scenario {
     builder.finish().expect("a valid scenario")
 }
 
-fn run_with(scenario: &Scenario, cluster: Box<FakeCluster>, seen: &mut Seen) -> Run {
+fn run_with(scenario: &Case, cluster: Box<FakeCluster>, seen: &mut Seen) -> Run {
     record(scenario, cluster, seen)
 }
 
-fn record(scenario: &Scenario, mut cluster: Box<FakeCluster>, progress: &mut dyn Progress) -> Run {
+fn record(scenario: &Case, mut cluster: Box<FakeCluster>, progress: &mut dyn Progress) -> Run {
     let mut booted = BootedCluster::boot(scenario, cluster.as_mut(), progress).expect("boot succeeds");
     booted.measure(scenario).expect("the run succeeds")
 }
@@ -104,7 +114,12 @@ fn micros(duration: Duration) -> Option<u64> {
 #[test]
 fn nodes_with_partial_views_boot_and_detect_nothing() {
     let mut scenario = scenario("join", CRASH);
-    scenario.node.capabilities.has_partial_view = true;
+    scenario = scenario
+        .derive(|settings| {
+            settings.node.subject.has_partial_view = true;
+            settings.node.subject.reports -= Observations::FAILURE_DETECTION;
+        })
+        .expect("valid settings");
     let mut cluster = FakeCluster::new(10);
     cluster.neighbors = Some(2);
     let variant = run_with(&scenario, cluster, &mut Seen::default());
@@ -243,7 +258,7 @@ fn a_stall_only_affects_the_verdict_after_boot() {
         let [began, lasted] = [began, lasted].map(Duration::from_secs);
         let mut cluster = FakeCluster::new(10);
         cluster.stall = Some(Stall { began: Time::ZERO + began, lasted });
-        let verdict = run_with(&scenario("warm", ""), cluster, &mut Seen::default()).verdict;
+        let verdict = run_with(&real_time_scenario("warm", ""), cluster, &mut Seen::default()).verdict;
         // The test machine may be busy, in which case the verdict also lists unrelated problems.
         let stall = verdict.warnings.iter().find(|warning| warning.code == "stall");
         assert_eq!(stall.map(|stall| stall.invalidates), Some(phase != "boot"), "{phase}: {verdict:?}");
@@ -431,7 +446,11 @@ fn an_interrupted_run_ends_immediately_and_keeps_its_data() {
 #[test]
 fn an_interrupted_run_drains_its_writes_without_diluting_the_rates() {
     let mut scenario = scenario("warm", "");
-    scenario.workload.writes_per_second = 200.0;
+    scenario = scenario
+        .derive(|settings| {
+            settings.workload.writes_per_second = 200.0;
+        })
+        .expect("valid settings");
     let mut seen = Seen { interrupt: Some((Phase::Measure, 3)), ..Seen::default() };
     let variant = run_with(&scenario, FakeCluster::new(10), &mut seen);
     assert_eq!(variant.verdict.status, VerdictStatus::Stopped);
@@ -477,8 +496,12 @@ fn consensus_is_reported_only_with_proposals() {
     assert!(!plain.metrics.has(metric::ELECTIONS) && !plain.metrics.has(metric::PROPOSALS));
 
     let mut scenario = scenario("warm", "");
-    (scenario.workload.proposals_per_second, scenario.workload.proposers) = (2.0, 3);
-    scenario.node.capabilities.election_lease = Some(Duration::from_secs(4));
+    scenario = scenario
+        .derive(|settings| {
+            (settings.workload.proposals_per_second, settings.workload.proposers) = (2.0, 3);
+            settings.node.subject.election_lease = Some(Duration::from_secs(4));
+        })
+        .expect("valid settings");
     let variant = run_with(&scenario, FakeCluster::new(10), &mut Seen::default());
 
     // 2 proposals per second for 40 s, within six standard deviations of a Poisson count.
@@ -499,7 +522,11 @@ fn consensus_is_reported_only_with_proposals() {
 #[test]
 fn leader_elected_before_measurement_is_reported() {
     let mut scenario = scenario("warm", "");
-    scenario.node.capabilities.election_lease = Some(Duration::from_secs(4));
+    scenario = scenario
+        .derive(|settings| {
+            settings.node.subject.election_lease = Some(Duration::from_secs(4));
+        })
+        .expect("valid settings");
     let mut cluster = FakeCluster::new(10);
     cluster.elects = true;
     let election = run_with(&scenario, cluster, &mut Seen::default());
@@ -566,12 +593,15 @@ fn nodes_of_a_join_storm_become_known_and_catch_up() {
 #[test]
 fn nodes_join_and_leave_at_the_configured_rates() {
     let mut scenario = scenario("warm", "");
-    (scenario.workload.joins_per_second, scenario.workload.leaves_per_second) = (1.0, 0.3);
-    scenario.update_plan().expect("enough nodes");
-    let newcomers = scenario.plan.joins.len() as u32;
-    let left = scenario.plan.leaves.len() as u64;
-    assert!(newcomers > 10, "{:?}", scenario.plan);
-    assert!(left > 2, "{:?}", scenario.plan);
+    scenario = scenario
+        .derive(|settings| {
+            (settings.workload.joins_per_second, settings.workload.leaves_per_second) = (1.0, 0.3);
+        })
+        .expect("valid settings");
+    let newcomers = scenario.plan().joins.len() as u32;
+    let left = scenario.plan().leaves.len() as u64;
+    assert!(newcomers > 10, "{:?}", scenario.plan());
+    assert!(left > 2, "{:?}", scenario.plan());
 
     let variant = run_with(&scenario, FakeCluster::with_newcomers(10, newcomers), &mut Seen::default());
     assert_eq!((variant.details.joined_nodes, variant.details.departed_nodes), (u64::from(newcomers), left));
@@ -602,7 +632,7 @@ fn overloaded_warm_up_restarts_once() {
         let mut cluster = FakeCluster::new(10);
         cluster.late_until = Some(Time::ZERO + Duration::from_secs(late_seconds));
         let mut seen = Seen::default();
-        let variant = run_with(&scenario("warm", CRASH), cluster, &mut seen);
+        let variant = run_with(&real_time_scenario("warm", CRASH), cluster, &mut seen);
         assert_eq!(seen.phases.iter().filter(|&&phase| phase == Phase::WarmUp).count(), warm_ups);
         assert_eq!(
             (variant.metrics.count(metric::WRITES), variant.metrics.count(metric::UNDELIVERED)),

@@ -3,7 +3,7 @@
 use std::{fs, path::Path};
 
 use rumormill_node::NodeSettings;
-use rumormill_scenario::{Protocols, RUMORMILL, Scenario, ScenarioBuilder, presets};
+use rumormill_scenario::{Case, Protocols, RUMORMILL, ScenarioBuilder, presets};
 
 fn directory() -> &'static Path {
     Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../../../scenarios"))
@@ -15,7 +15,7 @@ fn builder() -> ScenarioBuilder {
     ScenarioBuilder::new(protocols)
 }
 
-fn scenario(name: &str) -> Scenario {
+fn scenario(name: &str) -> Case {
     let text = fs::read_to_string(directory().join(name).with_extension("toml")).expect("the file exists");
     assert!(text.starts_with("# "), "{name} must start with a description");
     assert!(text.contains("\n# Backends: "), "{name} must list its backends");
@@ -58,13 +58,13 @@ fn each_file_is_a_valid_preset() {
 #[test]
 fn restart_preset_does_not_restart_the_seed_node() {
     let scenario = scenario("restart");
-    let [restart] = &scenario.plan.faults[..] else { panic!("one fault") };
+    let [restart] = &scenario.plan().faults[..] else { panic!("one fault") };
     assert_eq!((restart.nodes.len(), restart.nodes[0].0 > 0), (50, true));
 }
 
 #[test]
 fn a_rolling_restart_restarts_each_node_once() {
-    let faults = scenario("rolling-restart").plan.faults;
+    let faults = scenario("rolling-restart").plan().faults.clone();
     let mut nodes: Vec<u32> = faults.iter().flat_map(|fault| &fault.nodes).map(|node| node.0).collect();
     nodes.sort_unstable();
     assert_eq!(nodes, (0..50).collect::<Vec<_>>());
@@ -78,7 +78,7 @@ fn recurring_restart_always_targets_the_same_node() {
     for setting in [&format!("fault=[{fault}]"), "phases.measure=130s"] {
         builder.set(setting).expect("a valid setting");
     }
-    let faults = builder.finish().expect("a valid scenario").plan.faults;
+    let faults = builder.finish().expect("a valid scenario").plan().faults.clone();
     assert_eq!(faults.len(), 6, "every 20 s for 120 s");
     assert!(faults.iter().all(|fault| fault.nodes == faults[0].nodes));
     assert!(faults.windows(2).all(|pair| (pair[1].at - pair[0].at).as_secs() == 20));

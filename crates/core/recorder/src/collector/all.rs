@@ -2,7 +2,7 @@
 
 use rumormill_protocol::{Key, Time};
 use rumormill_results::{Run, StatusChanges};
-use rumormill_scenario::Scenario;
+use rumormill_scenario::Case;
 
 use crate::{
     collector::{
@@ -37,16 +37,16 @@ pub(crate) struct Collectors {
 }
 
 impl Collectors {
-    pub(crate) fn new(scenario: &Scenario, truth: &GroundTruth, preloaded_keys: Vec<Vec<Key>>) -> Self {
+    pub(crate) fn new(case: &Case, truth: &GroundTruth, preloaded_keys: Vec<Vec<Key>>) -> Self {
         let nodes = truth.generations.nodes();
         let start = truth.measured.start;
-        let elects = scenario.node.capabilities.election_lease.is_some();
+        let elects = case.subject().election_lease.is_some();
         Self {
             election: ElectionCollector::new(elects, nodes, truth.generations.initial_nodes(), start),
             consensus: ConsensusCollector::default(),
-            conflicts: ConflictsCollector::new(scenario.workload.hot_keys > 0, nodes),
+            conflicts: ConflictsCollector::new(case.workload.hot_keys > 0, nodes),
             churn: ChurnCollector::default(),
-            catch_up: CatchUpCollector::new(scenario, truth),
+            catch_up: CatchUpCollector::new(case, truth),
             membership: MembershipCollector::default(),
             consistency: ConsistencyCollector::default(),
             preloaded_keys: PreloadedKeysCollector::new(preloaded_keys),
@@ -54,7 +54,7 @@ impl Collectors {
             recovery: RecoveryCollector::new(truth),
             detection: DetectionCollector::default(),
             throughput: ThroughputCollector::default(),
-            stages: StagesCollector::new(scenario, start),
+            stages: StagesCollector::new(case, start),
             workload: WorkloadCollector::default(),
             convergence: ConvergenceCollector::new(truth),
             status_changes: StatusChanges::default(),

@@ -22,7 +22,7 @@ const UPTIME_FRACTION_MIN: f64 = 0.1;
 /// Each byte counts once, at its sender.
 pub(super) fn finish(end: &End<'_>, run: &mut Run) {
     let traffic = end.traffic;
-    let ip = end.scenario.network.ip;
+    let ip = end.case.network.ip;
     let total = traffic.total();
     let sent = total.wire_bytes(ip) as f64;
 
@@ -34,7 +34,7 @@ pub(super) fn finish(end: &End<'_>, run: &mut Run) {
     run.metrics.set(metric::BANDWIDTH_TOTAL, sent);
     run.metrics.set(metric::BANDWIDTH_CLUSTER, sent / traffic.seconds());
     run.metrics.set(metric::DROPPED, traffic.messages_dropped());
-    if end.scenario.node.capabilities.uses_zstd && sent > 0.0 {
+    if end.case.subject().uses_zstd && sent > 0.0 {
         let saved = total.scaled_to_transmitted().saved_bytes as f64;
         run.metrics.set(metric::ZSTD_SAVED, saved / (sent + saved));
     }
@@ -91,7 +91,7 @@ fn add_costs_per_write(traffic: &Traffic<'_>, total: &TrafficCounters, run: &mut
     run.details.writes_applied = applied;
     run.metrics.set(metric::CONTROL_MESSAGES, control as f64 / run.metrics.or_zero(metric::WRITES));
     run.metrics.set_optional(metric::DUPLICATES, traffic.duplicates(total, applied));
-    if traffic.scenario.node.capabilities.sends_single_writes {
+    if traffic.case.subject().sends_single_writes {
         run.metrics
             .set(metric::WRITE_COPIES, traffic.messages(MessageCategory::Delta) as f64 / applied as f64);
     }
@@ -120,11 +120,11 @@ fn add_zones(end: &End<'_>, run: &mut Run) {
 
 fn add_kernel_count(end: &End<'_>, total: &TrafficCounters, run: &mut Run) {
     let Traffic { before, after, .. } = end.traffic;
-    let ip = end.scenario.network.ip;
+    let ip = end.case.network.ip;
     let header_bytes = total.offloaded_packets * ip.header_bytes();
 
     let counted =
-        kernel_check::interface_since(&before.snapshot, &after.snapshot, end.capabilities.clock.is_some());
+        kernel_check::interface_since(&before.snapshot, &after.snapshot, !end.case.mode().is_simulated());
     match counted
         .and_then(|interface| kernel_check::attribute(interface, header_bytes, total.kernel_bytes(ip)))
     {
@@ -136,7 +136,7 @@ fn add_kernel_count(end: &End<'_>, total: &TrafficCounters, run: &mut Run) {
 /// Returns the fault-free parts of the phase, or `None` if they are too short.
 fn fault_free_parts<'a>(traffic: &'a Traffic<'_>, faults: &[FaultReport]) -> Option<Vec<&'a IntervalCounts>> {
     // An interrupted run has fewer parts.
-    let length_us = traffic.scenario.phases.measure.as_secs_f64() * 1e6 / SNAPSHOT_INTERVALS as f64;
+    let length_us = traffic.case.phases.measure.as_secs_f64() * 1e6 / SNAPSHOT_INTERVALS as f64;
     let mut parts = Vec::new();
     for (index, part) in traffic.parts.iter().enumerate() {
         let begin = index as f64 * length_us;

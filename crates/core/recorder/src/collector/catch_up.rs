@@ -11,7 +11,7 @@ use std::{
 use rumormill_net::Transmission;
 use rumormill_protocol::{Dot, NodeId, NodeSet, Time};
 use rumormill_results::{Run, metric};
-use rumormill_scenario::{FaultKind, PlannedFault, Scenario};
+use rumormill_scenario::{Case, FaultKind, PlannedFault};
 
 use self::{
     samples::{CatchUps, Sample},
@@ -99,7 +99,7 @@ impl Collector for CatchUpCollector {
 }
 
 impl CatchUpCollector {
-    pub(crate) fn new(scenario: &Scenario, truth: &GroundTruth) -> Self {
+    pub(crate) fn new(case: &Case, truth: &GroundTruth) -> Self {
         let has_joins = truth.generations.nodes() > truth.generations.initial_nodes();
         let has_returns = truth.faults.all().iter().any(|fault| ends_in_return(&fault.planned));
         if !(has_joins || has_returns) || !truth.writes.are_ordered() {
@@ -116,7 +116,7 @@ impl CatchUpCollector {
 
         Self {
             is_enabled: true,
-            includes_end: scenario.network.latency.is_zero(),
+            includes_end: case.network.latency.is_zero(),
             writers,
             live,
             ..Self::default()

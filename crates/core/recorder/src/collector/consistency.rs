@@ -6,7 +6,7 @@ use std::{
 };
 
 use rumormill_net::{StateHashes, StateReport, StateSize};
-use rumormill_protocol::{Event, NodeId, NodeKind, Time};
+use rumormill_protocol::{Event, NodeId, Observations, SubjectKind, Time};
 use rumormill_results::{NotChecked, Problem, Run, metric};
 
 use crate::{
@@ -56,9 +56,9 @@ impl Collector for ConsistencyCollector {
 
     fn finish(&self, end: &End<'_>, run: &mut Run) {
         // A library's values are checked as they arrive, so it doesn't matter how the run ended.
-        if end.capabilities.reports_checksums || !self.corrupted.is_empty() {
+        if end.reports.contains(Observations::CHECKSUMS) || !self.corrupted.is_empty() {
             run.metrics.set(metric::DIVERGED, self.corrupted.len() as u64);
-        } else if end.scenario.node.kind == NodeKind::Library {
+        } else if end.case.subject().kind == SubjectKind::Library {
             run.details.not_checked = Some(NotChecked::NoChecksums);
         } else if let Some(Ok(damage)) = self.result {
             run.metrics.set(metric::DIVERGED, damage.diverged_nodes);

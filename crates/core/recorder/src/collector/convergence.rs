@@ -88,10 +88,9 @@ impl Collector for ConvergenceCollector {
         end.traffic.add_messages(&mut run.recording.windows);
         run.metrics.set(metric::WRITES, totals.writes);
         run.metrics.set(metric::REJECTED_WRITES, writes.count_rejected());
-        if end.capabilities.reports_lost_writes {
-            run.metrics.set(metric::DISAPPEARED, disappeared.count());
-            run.details.disappeared_between_healthy = disappeared.count_of_healthy();
-        }
+
+        run.metrics.set(metric::DISAPPEARED, disappeared.count());
+        run.details.disappeared_between_healthy = disappeared.count_of_healthy();
 
         if end.is_cut_off {
             let is_lower_bound = !self.is_settled(end.truth);

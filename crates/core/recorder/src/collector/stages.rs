@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, ops::Range, time::Duration};
 
 use rumormill_protocol::{IpVersion, Time};
 use rumormill_results::{CensoredHistogram, Metrics, Run, StageResult, metric};
-use rumormill_scenario::Scenario;
+use rumormill_scenario::Case;
 
 use crate::{
     collector::{Collector, End, Observation},
@@ -42,13 +42,13 @@ struct Second {
 }
 
 impl StagesCollector {
-    pub(crate) fn new(scenario: &Scenario, mut start: Time) -> Self {
+    pub(crate) fn new(case: &Case, mut start: Time) -> Self {
         let mut stages = Vec::new();
-        for stage in &scenario.stages {
+        for stage in &case.stages {
             stages.push(Stage { time: start..start + stage.duration, ..Stage::default() });
             start += stage.duration;
         }
-        Self { stages, seconds: BTreeMap::new(), progress_samples: Vec::new(), ip: scenario.network.ip }
+        Self { stages, seconds: BTreeMap::new(), progress_samples: Vec::new(), ip: case.network.ip }
     }
 
     fn position(&self, at: Time) -> Option<usize> {
@@ -169,7 +169,7 @@ impl Collector for StagesCollector {
         }
         all.progress_samples.sort_unstable();
 
-        let rate = |position: usize| end.scenario.stages.get(position).map(|stage| stage.writes_per_second);
+        let rate = |position: usize| end.case.stages.get(position).map(|stage| stage.writes_per_second);
         let until = end.at.min(end.truth.measured.end);
 
         for (position, stage) in all.stages.iter().enumerate().filter(|(_, stage)| stage.time.start < until) {

@@ -6,7 +6,7 @@ mod outstanding;
 
 use std::{ops::Range, time::Duration};
 
-use rumormill_protocol::{Time, UnreportedData};
+use rumormill_protocol::{Observations, Time};
 use rumormill_results::{Problem, Run, metric};
 use rumormill_scenario::FaultKind;
 
@@ -78,8 +78,7 @@ impl Collector for ThroughputCollector {
     fn finish(&self, end: &End<'_>, run: &mut Run) {
         let GroundTruth { writes, generations, measured, .. } = end.truth;
         let offered = writes.count_offered();
-        if offered + self.dropped_writes == 0 || end.capabilities.unreported.contains(&UnreportedData::Writes)
-        {
+        if offered + self.dropped_writes == 0 || !end.reports.contains(Observations::WRITES) {
             return;
         }
 
@@ -95,8 +94,8 @@ impl Collector for ThroughputCollector {
 
         // Outstanding writes also pile up during faults, and while a high-latency pipeline fills. Neither is
         // a backlog.
-        let is_comparable = end.scenario.plan.faults.iter().all(|fault| fault.kind == FaultKind::Crash)
-            && !end.is_interrupted;
+        let is_comparable =
+            end.case.plan().faults.iter().all(|fault| fault.kind == FaultKind::Crash) && !end.is_interrupted;
         let is_slower_or_lossy = backlog.is_rising() || arrived_fraction < ARRIVED_FRACTION_MIN;
         let falls_behind = is_comparable
             && is_slower_or_lossy
@@ -119,7 +118,7 @@ impl Collector for ThroughputCollector {
         if has_recovered {
             run.metrics.set(metric::BACKLOG_RECOVERY, totals.last_arrival - measured.end);
         }
-        if end.capabilities.clock.is_some() {
+        if !end.case.mode().is_simulated() {
             run.metrics.set(metric::DELIVERIES_PER_CPU, (deliveries / end.usage.cpu_seconds).round());
         }
     }
@@ -129,7 +128,7 @@ impl ThroughputCollector {
     /// Whether the deliveries in flight at the ends of the measured phase distort the run's bandwidth.
     pub(crate) fn edge_effect(&self, end: &End<'_>, run: &Run) -> Option<Problem> {
         let GroundTruth { writes, generations, measured, .. } = end.truth;
-        if end.is_cut_off || end.capabilities.unreported.contains(&UnreportedData::Writes) {
+        if end.is_cut_off || !end.reports.contains(Observations::WRITES) {
             return None;
         }
 

@@ -5,7 +5,7 @@
 use rumormill_net::{LinkCapacity, TrafficCounters};
 use rumormill_protocol::{IpVersion, NodeId, NodeSet};
 use rumormill_results::{Busiest, Run, metric};
-use rumormill_scenario::Scenario;
+use rumormill_scenario::Case;
 
 use crate::{collector::End, traffic::Traffic};
 
@@ -14,8 +14,8 @@ const UPTIME_FRACTION_MIN: f64 = 0.1;
 
 pub(super) fn finish(end: &End<'_>, run: &mut Run) {
     let traffic = end.traffic;
-    let links = LinkRates::from_scenario(end.scenario);
-    let has_cpu = end.capabilities.clock.is_none() && !end.scenario.cluster.cpu_per_packet.is_zero();
+    let links = LinkRates::from_case(end.case);
+    let has_cpu = end.case.mode().is_simulated() && !end.case.cluster.cpu_per_packet.is_zero();
 
     let mut packets_per_second_max = 0.0f64;
     for (_, counters, seconds) in long_lived_nodes(traffic) {
@@ -94,17 +94,16 @@ struct LinkRates {
 }
 
 impl LinkRates {
-    fn from_scenario(scenario: &Scenario) -> Self {
-        let network = &scenario.network;
-        let groups = scenario.group_link_rates().map(|(nodes, [up, down])| {
+    fn from_case(case: &Case) -> Self {
+        let network = &case.network;
+        let groups = case.group_link_rates().map(|(nodes, [up, down])| {
             (nodes, LinkCapacity { up: up.bits_per_second, down: down.bits_per_second })
         });
 
-        let zones = scenario.zones.len();
+        let zones = case.zones.len();
         let mut paths = Vec::new();
         for from in 0..zones {
-            paths
-                .push((0..zones).map(|to| scenario.network_between(from, to).rate.bits_per_second).collect());
+            paths.push((0..zones).map(|to| case.network_between(from, to).rate.bits_per_second).collect());
         }
 
         Self {
@@ -114,7 +113,7 @@ impl LinkRates {
                 down: network.downlink_rate.bits_per_second,
             },
             groups: groups.collect(),
-            zone_by_node: if zones > 0 { scenario.zone_of_nodes() } else { Vec::new() },
+            zone_by_node: if zones > 0 { case.zone_of_nodes() } else { Vec::new() },
             paths,
         }
     }

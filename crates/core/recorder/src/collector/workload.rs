@@ -68,7 +68,7 @@ impl Collector for WorkloadCollector {
 
     fn finish(&self, end: &End<'_>, run: &mut Run) {
         let node_seconds: f64 = end.traffic.live_seconds.iter().sum();
-        let state_bytes = self.stores.mean().filter(|bytes| *bytes > 0.0 && end.scenario.owner_count() > 0);
+        let state_bytes = self.stores.mean().filter(|bytes| *bytes > 0.0 && end.case.owner_count() > 0);
 
         let writes = self.sizes.count() + self.deletes;
         if node_seconds <= 0.0 || state_bytes.is_none() && writes == 0 {

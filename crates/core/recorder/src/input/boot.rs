@@ -1,6 +1,6 @@
 //! How a cluster formed.
 
-use rumormill_protocol::ProtocolCapabilities;
+use rumormill_protocol::Subject;
 use rumormill_results::Problem;
 
 /// Cluster startup, before the warm-up.
@@ -22,6 +22,6 @@ pub struct BootResult {
 
 /// Whether a node has joined the cluster.
 /// `alive` is the number of live members that it knows, and `nodes` the size of the cluster.
-pub const fn is_member(capabilities: &ProtocolCapabilities, alive: usize, nodes: usize) -> bool {
-    if capabilities.has_partial_view { alive > 1 || nodes == 1 } else { alive == nodes }
+pub const fn is_member(subject: &Subject, alive: usize, nodes: usize) -> bool {
+    if subject.has_partial_view { alive > 1 || nodes == 1 } else { alive == nodes }
 }

@@ -1,7 +1,7 @@
 //! Many deliveries of one write, which are much cheaper to move and record than separate events.
 
 use rumormill_protocol::{Dot, Event, NodeId, NodeSet, Time};
-use rumormill_scenario::Scenario;
+use rumormill_scenario::Case;
 
 use crate::TimedEvent;
 
@@ -19,8 +19,8 @@ pub struct DeliveryBatch {
 impl DeliveryBatch {
     /// Whether a scenario's deliveries may be batched. Conflicts on shared keys depend on the exact order of
     /// a node's deliveries and writes, which batches don't preserve.
-    pub const fn is_allowed(scenario: &Scenario) -> bool {
-        scenario.workload.hot_keys == 0
+    pub fn is_allowed(case: &Case) -> bool {
+        case.workload.hot_keys == 0
     }
 
     /// The deliveries as separate events.

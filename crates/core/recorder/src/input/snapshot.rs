@@ -1,9 +1,8 @@
 //! The counters and properties of a cluster, as a backend reads them.
 
 use rumormill_net::{NodeProgress, NodeSnapshot, TrafficCounters};
-use rumormill_protocol::{IpVersion, Time, UnreportedData};
-use rumormill_results::{Histogram, MachineUsage, Optimization};
-use rumormill_scenario::{Clock, Scenario};
+use rumormill_protocol::{IpVersion, Time};
+use rumormill_results::{Histogram, MachineUsage};
 use serde::{Deserialize, Serialize};
 
 use crate::Stall;
@@ -93,41 +92,4 @@ pub struct InterfaceCounter {
     pub wire_bytes: u64,
     /// Whether other programs can use the interface too.
     pub is_shared: bool,
-}
-
-/// Describes a backend's clock and transport setup, and what its nodes can report.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Capabilities {
-    /// The clock of real nodes. `None` in a simulation.
-    pub clock: Option<Clock>,
-    /// Whether latency is measured from when the writer has a write, rather than from its scheduled time.
-    /// This is set for external programs to exclude the cost of spawning the write command.
-    #[serde(rename = "writes_count_from_origin")]
-    pub measures_latency_from_issue: bool,
-    /// What the nodes are unable to report.
-    pub unreported: Vec<UnreportedData>,
-    /// Whether the nodes report writes that disappear.
-    pub reports_lost_writes: bool,
-    /// Whether the nodes have reported the checksums of the values they received.
-    pub reports_checksums: bool,
-    /// The receive buffer that the operating system granted each socket, in bytes.
-    pub socket_receive_buffer_bytes: Option<u64>,
-    /// The send buffer that the operating system granted each socket, in bytes.
-    pub socket_send_buffer_bytes: Option<u64>,
-    /// The crypto provider that QUIC uses.
-    pub crypto_provider: Option<String>,
-    /// Optimizations that are always active for these nodes.
-    pub optimizations: Vec<Optimization>,
-}
-
-impl Capabilities {
-    /// Whether the nodes run in real time. If so, a busy machine delays them.
-    pub fn is_real_time(&self) -> bool {
-        self.clock == Some(Clock::Real)
-    }
-
-    /// Whether the nodes of this scenario do not know which members are alive.
-    pub fn has_partial_views(&self, scenario: &Scenario) -> bool {
-        scenario.node.capabilities.has_partial_view || self.unreported.contains(&UnreportedData::Deaths)
-    }
 }

@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use rumormill_net::TrafficCounters;
-use rumormill_protocol::{MessageCategory, NodeId, NodeKind, UnreportedData, idle_connections};
+use rumormill_protocol::{MessageCategory, NodeId, Observations, SubjectKind, idle_connections};
 use rumormill_results::{
     Details, NoLeaderReason, Phase, PropagatedEvent, Run, SplitBrainCauses, StallEffect, TransportCounts,
     metric,
 };
-use rumormill_scenario::{Boot, PlannedFault, Scenario};
+use rumormill_scenario::{Boot, Case, Mode, PlannedFault, Scenario};
 
 use super::{Recorder, RunOutcome};
 use crate::{
@@ -38,7 +38,7 @@ const FAILED_DIALS_FRACTION: f64 = 0.3;
 
 impl Recorder<'_> {
     pub(super) fn evidence(&self, run: &Run, traffic: &Traffic<'_>, outcome: &RunOutcome) -> Evidence {
-        let scenario = self.scenario;
+        let case = self.case;
         let election = &self.collectors.election;
         let last = &outcome.snapshot.snapshot;
         let is_leaderless = run.metrics.has(metric::ELECTIONS) && !election.any_led(traffic.after.at);
@@ -48,21 +48,21 @@ impl Recorder<'_> {
         let began = &Vec::from_iter(faults.take(run.details.faults.len()));
 
         Evidence {
-            booted: run.details.booted_nodes.max(count_booted_nodes(&traffic.before.snapshot, scenario)),
+            booted: run.details.booted_nodes.max(count_booted_nodes(&traffic.before.snapshot, case)),
             lost: self.count_lost_nodes(last),
             interrupted: outcome.ending != Ending::Finished,
             suspended: began.iter().any(|fault| fault.kind.suspends_nodes()),
             partitioned: began.iter().any(|fault| fault.kind.is_partition()),
-            has_write_workload: scenario.has_writes(),
-            can_be_silent: !scenario.has_writes() && outcome.capabilities.has_partial_views(scenario),
+            has_write_workload: case.has_writes(),
+            can_be_silent: !case.has_writes() && !outcome.reports.contains(Observations::VIEWS),
             scheduled_writes: self.scheduled_writes,
             rejection: self.truth.writes.rejection(),
             leaderless: is_leaderless
-                .then(|| leaderless_reason(scenario, self.count_running_nodes(&traffic.after), &run.details)),
+                .then(|| leaderless_reason(case, self.count_running_nodes(&traffic.after), &run.details)),
             two_leaders: split_causes(
                 began,
                 &run.details,
-                several_led_at.saturating_add(scenario.phases.fault_lead_time),
+                several_led_at.saturating_add(case.phases.fault_lead_time),
             ),
             // Agreement on values does not depend on clocks, so clock skew cannot explain it.
             conflicting_decisions: SplitBrainCauses {
@@ -71,28 +71,28 @@ impl Recorder<'_> {
             },
             preload_problem: outcome.boot.preload_problem.clone(),
             unsteady_change: outcome.boot.unsteady_change,
-            is_nondeterministic: outcome.capabilities.unreported.contains(&UnreportedData::Hashes),
+            is_nondeterministic: !outcome.reports.contains(Observations::REPEATABILITY),
             edge_effect: None,
             dead_data: self.collectors.consistency.dead_data(),
             state_drift: drift::of_state(traffic, &self.truth, run.metrics.count(metric::WRITES)),
             bandwidth_drift: drift::of_bandwidth(traffic, run.metrics.count(metric::WRITES)),
             handshakes: handshake_cause(traffic, &run.details.transport, run.metrics.count(metric::FAILURES)),
             completed_sync_fraction: traffic.completed_sync_fraction(),
-            may_lose_writes: scenario.node.capabilities.may_lose_writes,
+            may_lose_writes: case.subject().may_lose_writes,
             probe_timeout_too_short: probe_timeout_too_short(
                 traffic,
                 run.metrics.count(metric::FALSE_SUSPICIONS),
             ),
             detector_warm_up: self.detector_warm_up(outcome),
-            replaced_seeds: scenario.replaced_seeds(),
+            replaced_seeds: case.replaced_seeds(),
             foreign_packets: last.total().foreign_packets,
-            real_time: outcome.capabilities.is_real_time().then(|| RealTimeEvidence {
+            real_time: case.mode().is_real_time().then(|| RealTimeEvidence {
                 boot_stall: longest_stall(&last.stalls, &outcome.timeline, |phase| phase < Phase::WarmUp),
                 stall: longest_stall(&last.stalls, &outcome.timeline, |phase| phase >= Phase::WarmUp),
                 stall_effects: self.stall_effects(&stall::merge_overlapping(last.stalls.clone())),
-                has_programs: scenario.node.kind == NodeKind::Program,
-                has_hosts: scenario.run.on.has_hosts(),
-                real_loss_max: scenario.network.real_loss_max,
+                has_programs: case.subject().kind == SubjectKind::Program,
+                has_hosts: case.mode() == Mode::Hosts,
+                real_loss_max: case.network.real_loss_max,
             }),
         }
     }
@@ -113,21 +113,21 @@ impl Recorder<'_> {
     /// after a warm boot. Cluster age is measured from the warm-up, since nodes are still joining before
     /// that.
     fn detector_warm_up(&self, outcome: &RunOutcome) -> Option<DetectorWarmUp> {
-        let Scenario { cluster, faults, node, phases, .. } = self.scenario;
+        let Scenario { cluster, faults, node, phases, .. } = &**self.case;
         if cluster.boot == Boot::Warm {
             return None;
         }
 
-        let capabilities = &node.capabilities;
+        let subject = &node.subject;
         let (_, warm_up) = outcome.timeline.iter().find(|(phase, _)| *phase == Phase::WarmUp)?;
         let crash_age = self.collectors.detection.first_crash().map(|at| at - *warm_up);
         let fault_ages = faults.iter().map(|fault| phases.warm_up - phases.fault_lead_time + fault.at);
         let age = fault_ages.chain(crash_age).min()?;
 
-        (age < capabilities.detector_warm_up).then(|| DetectorWarmUp {
+        (age < subject.detector_warm_up).then(|| DetectorWarmUp {
             age_us: micros(age),
-            needed_us: micros(capabilities.detector_warm_up),
-            is_assumed: capabilities.detector_warm_up_is_assumed,
+            needed_us: micros(subject.detector_warm_up),
+            is_assumed: subject.detector_warm_up_is_assumed,
         })
     }
 
@@ -148,11 +148,10 @@ impl Recorder<'_> {
 }
 
 /// Why no node leads at the end of the measured phase. Nodes that joined late vote too.
-fn leaderless_reason(scenario: &Scenario, up: u64, details: &Details) -> NoLeaderReason {
-    let lease = scenario.node.capabilities.election_lease.unwrap_or_default();
-    let needed = LEASE_LATENCIES * scenario.latency_max();
-    let members =
-        (scenario.cluster.nodes as u64 + details.joined_nodes).saturating_sub(details.departed_nodes);
+fn leaderless_reason(case: &Case, up: u64, details: &Details) -> NoLeaderReason {
+    let lease = case.subject().election_lease.unwrap_or_default();
+    let needed = LEASE_LATENCIES * case.latency_max();
+    let members = (case.cluster.nodes as u64 + details.joined_nodes).saturating_sub(details.departed_nodes);
     if lease < needed {
         NoLeaderReason::ShortLease { lease_us: micros(lease), needed_us: micros(needed) }
     } else if 2 * up <= members {
@@ -174,12 +173,12 @@ fn split_causes(faults: &[PlannedFault], details: &Details, at: Duration) -> Spl
 }
 
 /// Number of initial nodes that are up, have joined the cluster and have all wanted connections.
-fn count_booted_nodes(snapshot: &CounterSnapshot, scenario: &Scenario) -> u64 {
-    let nodes = scenario.cluster.nodes;
-    let capabilities = &scenario.node.capabilities;
+fn count_booted_nodes(snapshot: &CounterSnapshot, case: &Case) -> u64 {
+    let nodes = case.cluster.nodes;
+    let subject = case.subject();
     let booted =
         snapshot.nodes.iter().take(nodes).filter(|node| node.pending_connections == 0 && !node.crashed);
-    booted.filter(|node| is_member(capabilities, node.alive, nodes)).count() as u64
+    booted.filter(|node| is_member(subject, node.alive, nodes)).count() as u64
 }
 
 /// The cause of most handshakes. `None` if faults other than crashes, or joins, cause new connections.
@@ -188,7 +187,7 @@ fn handshake_cause(
     transport: &TransportCounts,
     failures: u64,
 ) -> Option<HandshakeCause> {
-    if changes_traffic(traffic.scenario) {
+    if changes_traffic(traffic.case) {
         return None;
     }
 
@@ -212,7 +211,7 @@ fn handshake_cause(
 /// Whether most new connections stayed open and the connection limit allows a full mesh, in which case
 /// handshakes will eventually stop.
 fn keeps_new_connections(traffic: &Traffic<'_>, opened: u64) -> bool {
-    let nodes = traffic.scenario.total_nodes();
+    let nodes = traffic.case.total_nodes();
     // Halve the sum because both ends count each connection.
     let open = |snapshot: &CounterSnapshot| {
         snapshot.nodes.iter().map(|node| node.open_connections as u64).sum::<u64>() / 2
@@ -224,8 +223,8 @@ fn keeps_new_connections(traffic: &Traffic<'_>, opened: u64) -> bool {
 /// Checks whether the network is too slow for the probe timeout, and whether that caused false suspicions or
 /// made most probes indirect. Probing a random member may take an extra round trip for the handshake.
 fn probe_timeout_too_short(traffic: &Traffic<'_>, false_suspicions: u64) -> Option<ProbeTimeoutTooShort> {
-    let round_trip = 2 * traffic.scenario.latency_max();
-    let timeout = traffic.scenario.node.capabilities.probe_timeout?;
+    let round_trip = 2 * traffic.case.latency_max();
+    let timeout = traffic.case.subject().probe_timeout?;
     let probes = traffic.messages(MessageCategory::Probe);
     let indirect = traffic.messages(MessageCategory::Indirect);
     let needs_handshake = round_trip < timeout;
@@ -264,7 +263,11 @@ mod tests {
         let mut builder = crate::recorder::tests::builder();
         builder.set("cluster.nodes=4").expect("a valid setting");
         let mut scenario = builder.finish().expect("a valid scenario");
-        scenario.node.capabilities.election_lease = Some(Duration::from_secs(60));
+        scenario = scenario
+            .derive(|settings| {
+                settings.node.subject.election_lease = Some(Duration::from_secs(60));
+            })
+            .expect("valid settings");
         let reason = |crashed: u64, joined: u64, left: u64| {
             leaderless_reason(
                 &scenario,

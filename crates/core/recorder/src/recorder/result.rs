@@ -1,14 +1,14 @@
 //! Assembles a run's result.
 
-use rumormill_protocol::{NodeId, Time, Unit, UnreportedData};
+use rumormill_protocol::{NodeId, Observations, Time, Unit};
 use rumormill_results::{
-    Anomaly, AnomalyKind, Conditions, Details, FleetResult, MachineUsage, MetricGroup, Optimization, Phase,
-    Problem, Run, StrategyInfo, Value, metric,
+    Anomaly, AnomalyKind, Conditions, Details, FleetResult, MachineUsage, Optimization, Phase, Problem, Run,
+    StrategyInfo, Value, metric,
 };
 
 use super::Recorder;
 use crate::{
-    BootResult, Capabilities, TimedSnapshot,
+    BootResult, TimedSnapshot,
     collector::{End, Observation},
     time::micros,
     traffic::Traffic,
@@ -36,8 +36,8 @@ pub struct RunOutcome {
     pub ending: Ending,
     /// The last snapshot. Its time is the end of the run.
     pub snapshot: TimedSnapshot,
-    /// The backend's capabilities, read at the end of the run.
-    pub capabilities: Capabilities,
+    /// What the nodes report, as of the end of the run.
+    pub reports: Observations,
     /// The usage of the machine in the measured phase.
     pub usage: MachineUsage,
     /// The agents that ran the nodes. The recorder fills in their bytes and the negative latencies.
@@ -65,20 +65,20 @@ impl<'a> Recorder<'a> {
     pub(super) fn end_traffic(&mut self, last: &TimedSnapshot) -> Traffic<'a> {
         self.observe(last.at, Observation::RunEnded);
         match self.meter.take() {
-            Some(meter) => meter.finish(self.scenario, &self.truth, last, self.applied_writes),
-            None => Traffic::between(self.scenario, &self.truth, last.clone(), last.clone()),
+            Some(meter) => meter.finish(self.case, &self.truth, last, self.applied_writes),
+            None => Traffic::between(self.case, &self.truth, last.clone(), last.clone()),
         }
     }
 
     /// Returns the result without a verdict, and what else the verdict depends on.
     pub(super) fn measure(&self, outcome: &RunOutcome, traffic: &Traffic<'_>) -> (Run, Evidence) {
-        let scenario = self.scenario;
+        let case = self.case;
         let end = End {
             at: outcome.snapshot.at,
             is_interrupted: outcome.ending != Ending::Finished,
             is_cut_off: outcome.ending == Ending::CutOff,
-            scenario,
-            capabilities: &outcome.capabilities,
+            case,
+            reports: outcome.reports,
             truth: &self.truth,
             traffic,
             usage: &outcome.usage,
@@ -100,7 +100,7 @@ impl<'a> Recorder<'a> {
 
         details.anomalies = self.worst_anomalies(std::mem::take(&mut details.anomalies));
         // Some protocols send nothing between two writes.
-        if !outcome.capabilities.has_partial_views(scenario)
+        if outcome.reports.contains(Observations::VIEWS)
             && let Some(silence) = silence(traffic)
         {
             details.anomalies.insert(0, silence);
@@ -112,13 +112,13 @@ impl<'a> Recorder<'a> {
         }
 
         let evidence = Evidence { edge_effect, ..self.evidence(&run, traffic, outcome) };
-        self.discard_unreported(&outcome.capabilities, &mut run);
+        discard_unreported(&mut run, outcome.reports);
         (run, evidence)
     }
 
     /// A result with everything that no collector computes.
     fn describe(&self, outcome: &RunOutcome, traffic: &Traffic<'_>) -> Run {
-        let scenario = self.scenario;
+        let case = self.case;
         let last = &outcome.snapshot.snapshot;
         let fleet = outcome.fleet.clone().map(|fleet| {
             let negative_latencies = self.collectors.convergence.negative_latencies(&self.truth);
@@ -128,49 +128,31 @@ impl<'a> Recorder<'a> {
         Run {
             schema_version: Run::SCHEMA_VERSION,
             method_version: Run::METHOD_VERSION,
-            seed: scenario.run.seed,
+            seed: case.run.seed,
             event_hash: last.event_hash.clone(),
             conditions: Conditions {
-                clock: outcome.capabilities.clock,
                 agents: fleet.as_ref().map_or(0, |fleet| fleet.agents.len() as u64),
-                limitations: scenario.node.capabilities.limitations.map(str::to_owned),
+                limitations: case.subject().limitations.map(str::to_owned),
                 measured_seconds: traffic.seconds(),
-                ..Conditions::planned(scenario)
+                ..Conditions::planned(case)
             },
             details: Details {
                 fleet,
                 usage: outcome.usage,
-                strategy: scenario.node.capabilities.sync.map(|sync| StrategyInfo {
+                strategy: case.subject().sync.map(|sync| StrategyInfo {
                     name: sync.strategy.to_owned(),
                     description: sync.description.to_owned(),
                     interval_seconds: sync.interval.map(|interval| interval.as_secs_f64()),
                 }),
-                warm_up_seconds: scenario.phases.warm_up.as_secs_f64(),
+                warm_up_seconds: case.phases.warm_up.as_secs_f64(),
                 has_joined: outcome.boot.has_joined,
                 booted_nodes: outcome.boot.nodes_up,
-                optimizations: outcome.capabilities.optimizations.clone(),
                 packet_hash: last.packet_hash.clone(),
-                is_catch_up_unreported: !self.truth.writes.are_ordered() && !scenario.is_stable(),
+                is_catch_up_unreported: !self.truth.writes.are_ordered() && !case.is_stable(),
                 ..Details::default()
             },
             ..Run::default()
         }
-    }
-
-    /// Removes the metrics that would read as zero only because the nodes don't report their events.
-    fn discard_unreported(&self, capabilities: &Capabilities, run: &mut Run) {
-        let lacks = |data| capabilities.unreported.contains(&data);
-        let has_partial_views = capabilities.has_partial_views(self.scenario);
-        let lacks_catch_up = run.details.is_catch_up_unreported;
-
-        run.discard(|row| match (row.group, row) {
-            (MetricGroup::Detection | MetricGroup::Churn, _) if has_partial_views => true,
-            (MetricGroup::Convergence, _) => lacks(UnreportedData::Writes),
-            (MetricGroup::CatchUp, _) => lacks_catch_up,
-            (_, metric::FIRST_SUSPECT | metric::FALSE_SUSPICIONS) => lacks(UnreportedData::Suspicions),
-            (_, metric::DROPPED | metric::CONTROL_MESSAGES) => lacks(UnreportedData::MessageDetails),
-            _ => false,
-        });
     }
 
     /// Sorts anomalies by severity and truncates the list. False positives about healthy nodes rank first
@@ -208,4 +190,18 @@ fn mark_traffic_as_lower_bound(run: &mut Run) {
         });
         *metrics = marked.collect();
     }
+}
+
+/// Removes the metrics that would read as zero only because the nodes don't report their events.
+fn discard_unreported(run: &mut Run, mut reports: Observations) {
+    if run.details.is_catch_up_unreported {
+        reports -= Observations::CATCH_UP;
+    }
+    if !reports.contains(Observations::DEATHS) {
+        reports -= Observations::SUSPICIONS;
+    }
+    if !reports.contains(Observations::WRITES) {
+        reports -= Observations::LOST_WRITES;
+    }
+    run.discard(|row| !reports.contains(row.needs));
 }

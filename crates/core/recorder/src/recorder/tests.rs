@@ -34,9 +34,13 @@ pub(super) fn builder() -> ScenarioBuilder {
 }
 
 /// Tests set up nodes, times and faults themselves, so the scenario only enables the conflict collector.
-static SCENARIO: LazyLock<Scenario> = LazyLock::new(|| {
+static SCENARIO: LazyLock<Case> = LazyLock::new(|| {
     let mut scenario = builder().finish().expect("a valid scenario");
-    scenario.workload.hot_keys = 1;
+    scenario = scenario
+        .derive(|settings| {
+            settings.workload.hot_keys = 1;
+        })
+        .expect("valid settings");
     scenario
 });
 

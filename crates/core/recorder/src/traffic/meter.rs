@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use rumormill_net::TrafficCounters;
 use rumormill_protocol::Time;
-use rumormill_scenario::Scenario;
+use rumormill_scenario::Case;
 
 use super::{IntervalCounts, SNAPSHOT_INTERVALS, Traffic, samples::BandwidthSamples};
 use crate::{CounterSnapshot, TimedSnapshot, truth::GroundTruth};
@@ -33,14 +33,14 @@ struct Totals {
 
 impl Meter {
     /// Begins the phase. `applied` is the number of writes that nodes have applied until now.
-    pub(crate) fn new(scenario: &Scenario, truth: &GroundTruth, before: TimedSnapshot, applied: u64) -> Self {
+    pub(crate) fn new(case: &Case, truth: &GroundTruth, before: TimedSnapshot, applied: u64) -> Self {
         Self {
             midpoint: None,
             after: None,
             parts: Vec::new(),
             samples: BandwidthSamples::new(
                 truth.measured.start,
-                before.snapshot.sent_wire_bytes(scenario.network.ip),
+                before.snapshot.sent_wire_bytes(case.network.ip),
             ),
             totals: Totals { traffic_counters: before.snapshot.total(), applied_writes: applied },
             applied_writes: applied..applied,
@@ -97,7 +97,7 @@ impl Meter {
     /// The traffic of the phase. An unfinished phase ends with `last`, the last snapshot of the run.
     pub(crate) fn finish<'a>(
         mut self,
-        scenario: &'a Scenario,
+        case: &'a Case,
         truth: &GroundTruth,
         last: &TimedSnapshot,
         applied: u64,
@@ -107,14 +107,14 @@ impl Meter {
         // The last snapshot ends the last second, so that the samples add up to the bytes of the phase.
         let second = self.samples.current_second();
         let live_seconds = truth.generations.seconds(&(second.start..after.at.min(second.end)));
-        self.samples.sample_bandwidth(&after.snapshot.sent_wire_bytes(scenario.network.ip), &live_seconds);
+        self.samples.sample_bandwidth(&after.snapshot.sent_wire_bytes(case.network.ip), &live_seconds);
 
         Traffic {
             midpoint: self.midpoint,
             parts: self.parts,
             applied_writes: applied - self.applied_writes.start,
             sent_per_second: self.samples.into_histogram(),
-            ..Traffic::between(scenario, truth, self.before, after)
+            ..Traffic::between(case, truth, self.before, after)
         }
     }
 }

@@ -14,7 +14,7 @@ use std::{
 
 use rumormill_net::{StateQuery, StateReport, WriterStatus};
 use rumormill_protocol::{Dot, Key, KeyExpiry, NodeId, Time, is_multi_writer};
-use rumormill_scenario::Scenario;
+use rumormill_scenario::Case;
 
 use super::{
     Generations, GroundTruth, WriteRequest, Writes,
@@ -81,10 +81,10 @@ struct RequiredVersion {
 }
 
 impl ExpectedKeys {
-    pub(crate) fn new(scenario: &Scenario, start: &InitialState) -> Self {
+    pub(crate) fn new(case: &Case, start: &InitialState) -> Self {
         let mut writers = Vec::new();
         writers.resize_with(start.nodes, WriterKeys::default);
-        for node in scenario.plan.stopped_nodes() {
+        for node in case.plan().stopped_nodes() {
             if let Some(writer) = writers.get_mut(node.index()) {
                 writer.remaining_stops += 1;
             }
@@ -92,12 +92,12 @@ impl ExpectedKeys {
 
         for (index, (writer, &version)) in writers.iter_mut().zip(&start.initial_versions).enumerate() {
             writer.initial_keys = start.initial_keys.get(index).cloned().unwrap_or_default();
-            if index < scenario.cluster.nodes && version > 0 {
+            if index < case.cluster.nodes && version > 0 {
                 writer.record_write(version);
             }
         }
 
-        Self { expiry: scenario.node.capabilities.key_expiry, writers, spreading: SpreadingKeys::default() }
+        Self { expiry: case.subject().key_expiry, writers, spreading: SpreadingKeys::default() }
     }
 
     /// Records a write. Initial writes have no request.

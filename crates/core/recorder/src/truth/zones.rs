@@ -1,7 +1,7 @@
 //! Maps nodes to zones.
 
 use rumormill_protocol::NodeId;
-use rumormill_scenario::Scenario;
+use rumormill_scenario::Case;
 
 /// The zone of each node. Empty if the scenario has no zones.
 #[derive(Clone, Debug, Default)]
@@ -14,11 +14,11 @@ pub(crate) struct ZoneMap {
 }
 
 impl ZoneMap {
-    pub(crate) fn from_scenario(scenario: &Scenario) -> Self {
+    pub(crate) fn from_case(case: &Case) -> Self {
         Self {
-            names: scenario.zones.iter().map(|zone| zone.name.clone()).collect(),
-            by_node: scenario.zone_of_nodes(),
-            initial_nodes: scenario.cluster.nodes,
+            names: case.zones.iter().map(|zone| zone.name.clone()).collect(),
+            by_node: case.zone_of_nodes(),
+            initial_nodes: case.cluster.nodes,
         }
     }
 

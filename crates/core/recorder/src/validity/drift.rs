@@ -3,7 +3,7 @@
 
 use rumormill_protocol::{MessageCategory, NodeId};
 use rumormill_results::{Drift, mean};
-use rumormill_scenario::{Scenario, Trace, ValueFile};
+use rumormill_scenario::{Case, Trace, ValueFile};
 
 use crate::{
     traffic::{IntervalCounts, SNAPSHOT_INTERVALS, Traffic, changes_traffic},
@@ -55,7 +55,7 @@ impl Moments {
 
 /// Detects drift in the state size of always-up nodes, given the number of writes in the phase.
 pub(crate) fn of_state(traffic: &Traffic<'_>, truth: &GroundTruth, writes: u64) -> Option<Drift> {
-    let scenario = traffic.scenario;
+    let case = traffic.case;
     let mut before = Moments::default();
     let mut after = Moments::default();
     let pairs = traffic.before.snapshot.nodes.iter().zip(&traffic.after.snapshot.nodes);
@@ -72,17 +72,16 @@ pub(crate) fn of_state(traffic: &Traffic<'_>, truth: &GroundTruth, writes: u64) 
 
     // Nodes that start empty always grow, which only matters if they keep resending their values.
     let resent_bytes = (to_bytes - from_bytes) * traffic.messages(MessageCategory::Delta) as f64;
-    let wire_bytes: u64 =
-        traffic.counters_by_node.iter().map(|node| node.wire_bytes(scenario.network.ip)).sum();
-    if scenario.owner_count() == 0 && resent_bytes <= CHANGE_MIN * wire_bytes as f64 {
+    let wire_bytes: u64 = traffic.counters_by_node.iter().map(|node| node.wire_bytes(case.network.ip)).sum();
+    if case.owner_count() == 0 && resent_bytes <= CHANGE_MIN * wire_bytes as f64 {
         return None;
     }
 
     // Each replaced value adds the difference of two random sizes.
-    let replaced = (writes as f64).min(scenario.stored_data().keys as f64);
-    let error = (2.0 * replaced * file_sizes(scenario).variance()).sqrt();
+    let replaced = (writes as f64).min(case.stored_data().keys as f64);
+    let error = (2.0 * replaced * file_sizes(case).variance()).sqrt();
     let change = (after.sum - before.sum).abs();
-    let trace_starts_empty = scenario.traced_workload().map(Trace::starts_empty);
+    let trace_starts_empty = case.traced_workload().map(Trace::starts_empty);
     (change > (CHANGE_MIN * before.sum).max(ERRORS_MIN * error)).then_some(Drift::State {
         from_bytes,
         to_bytes,
@@ -92,18 +91,18 @@ pub(crate) fn of_state(traffic: &Traffic<'_>, truth: &GroundTruth, writes: u64) 
 
 /// Detects drift in wire bytes, unless faults, stages or a trace would explain it.
 pub(crate) fn of_bandwidth(traffic: &Traffic<'_>, writes: u64) -> Option<Drift> {
-    let scenario = traffic.scenario;
-    if !scenario.faults.is_empty() || !scenario.stages.is_empty() || scenario.workload.trace.is_some() {
+    let case = traffic.case;
+    if !case.faults.is_empty() || !case.stages.is_empty() || case.workload.trace.is_some() {
         return None;
     }
 
-    let parts = traffic.parts.iter().map(|part| part.traffic_counters.wire_bytes(scenario.network.ip) as f64);
+    let parts = traffic.parts.iter().map(|part| part.traffic_counters.wire_bytes(case.network.ip) as f64);
     let bytes: Vec<f64> = parts.collect();
     let first_half_bytes: f64 = bytes[..bytes.len() / 2].iter().sum();
-    let has_events = scenario.node.capabilities.writes_are_events && scenario.has_writes();
+    let has_events = case.subject().writes_are_events && case.has_writes();
     let growth = if has_events { exchange_growth_bytes(&traffic.parts) / first_half_bytes } else { 0.0 };
 
-    let has_churn = changes_traffic(scenario);
+    let has_churn = changes_traffic(case);
     let trend = if has_churn {
         change_under_churn(traffic, &bytes)
     } else {
@@ -113,7 +112,7 @@ pub(crate) fn of_bandwidth(traffic: &Traffic<'_>, writes: u64) -> Option<Drift> 
 
     // The two halves write different values from the file. A large value affects several consecutive parts,
     // so the variance between parts underestimates this noise.
-    let sizes = file_sizes(scenario);
+    let sizes = file_sizes(case);
     let error =
         sizes.mean().map_or(0.0, |mean| (4.0 * sizes.variance() / writes.max(1) as f64).sqrt() / mean);
     let drift = if has_churn { Drift::Churn { change } } else { Drift::Bandwidth { change } };
@@ -129,10 +128,10 @@ fn change_under_churn(traffic: &Traffic<'_>, bytes: &[f64]) -> Option<f64> {
         bytes.iter().zip(&traffic.parts).map(|(bytes, part)| bytes / part.node_seconds).collect();
 
     // Growth continues for at least the retention time, so a smaller change matters in a shorter run.
-    let scenario = traffic.scenario;
+    let case = traffic.case;
     let mut change_min = CHANGE_MIN;
-    if let Some(retention) = scenario.node.capabilities.key_expiry.after_leave
-        && !scenario.plan.leaves.is_empty()
+    if let Some(retention) = case.subject().key_expiry.after_leave
+        && !case.plan().leaves.is_empty()
     {
         change_min *= (traffic.seconds() / 2.0 / retention.as_secs_f64()).min(1.0);
     }
@@ -157,9 +156,9 @@ fn rise_to_plateau(parts: &[f64]) -> Option<f64> {
 }
 
 /// Value sizes in the user's file. Empty without a file, since generated values have a fixed size.
-fn file_sizes(scenario: &Scenario) -> Moments {
+fn file_sizes(case: &Case) -> Moments {
     let mut sizes = Moments::default();
-    for value in scenario.workload.values.file().and_then(ValueFile::content).unwrap_or_default() {
+    for value in case.workload.values.file().and_then(ValueFile::content).unwrap_or_default() {
         sizes.add(value.len() as f64);
     }
     sizes

@@ -100,8 +100,8 @@ pub(super) fn pareto_fronts<'a>(summary: &Summary, metrics: [Metric; 2]) -> Vec<
             let marks = rows.iter().filter_map(|(row, _)| {
                 let is_beaten = has_order && rows.iter().any(|(other, _)| dominates(other, row, metrics));
                 let is_faded = is_beaten || costs(row, metrics).is_none();
-                let has_ring =
-                    has_order && !row.cluster()?.settings.iter().any(|key| key.starts_with("node."));
+                let has_ring = has_order
+                    && !row.cluster()?.settings.iter().any(|setting| setting.key.starts_with("node."));
                 Some(Mark { label: values(row, &settings), is_faded, has_ring, ..mark(row, metrics)? })
             });
             let (first, color) = rows[0];

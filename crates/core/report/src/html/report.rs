@@ -2,7 +2,7 @@
 
 use maud::{Markup, PreEscaped, html};
 use rumormill_results::{
-    Metric, Parameter, Report, Summary, SummaryKind, format::distinct, metric, redact_setting,
+    Metric, Parameter, Report, Summary, SummaryKind, format::distinct, metric, redact_line,
 };
 
 use super::{
@@ -140,7 +140,7 @@ fn histograms(report: &Report) -> Markup {
 /// The scenario that all rows share, or else that of each variant.
 fn scenarios(report: &Report) -> Markup {
     let listing =
-        |toml: &str| html! { pre.scroll { @for line in toml.lines() { (redact_setting(line)) "\n" } } };
+        |toml: &str| html! { pre.scroll { @for line in toml.lines() { (redact_line(line)) "\n" } } };
     match &report.scenario_toml {
         Some(toml) => listing(toml),
         None => html! {

@@ -8,7 +8,7 @@ use rumormill_results::{
     format::{bits, bytes, distinct, percent, short_number, time},
     metric,
 };
-use rumormill_scenario::{REAL_FULL_STATE_NODES_MAX, presets};
+use rumormill_scenario::{BackendKind, REAL_FULL_STATE_NODES_MAX, Setting, key, presets};
 
 use super::{Fact, load};
 
@@ -79,7 +79,7 @@ fn depends_on_age(summary: &Summary) -> bool {
     let mut settings = summary.rows.iter().flat_map(|row| &row.setup).flat_map(|setup| &setup.settings);
     summary.rows.iter().any(|row| row.strategy() == Some("digest"))
         || summary.invocation.command.contains("cluster.age")
-        || !is_built_in && settings.any(|setting| setting.starts_with("cluster.age="))
+        || !is_built_in && settings.any(|setting| setting.key == key::AGE.path)
 }
 
 /// Whether the nodes report crashes, but the scenario has neither its own nor a crash round.
@@ -125,7 +125,7 @@ pub(super) fn cluster_sizes(clusters: &[&Conditions]) -> Option<String> {
 
 /// An adjective for the nodes, and how their figures come about.
 fn kind_of_nodes(cluster: &Conditions) -> [&'static str; 2] {
-    if cluster.backend.has_virtual_time() {
+    if cluster.backend == BackendKind::Sim {
         ["simulated", "bytes and latency modeled"]
     } else if cluster.is_real_time() {
         ["real", "measured in real time"]
@@ -168,7 +168,8 @@ fn network(clusters: &[&Conditions]) -> String {
     let mut parts = Vec::new();
     let real_time = clusters.iter().filter(|cluster| cluster.is_real_time());
     let real = distinct(
-        real_time.map(|cluster| if cluster.backend.has_hosts() { "real network" } else { "loopback" }),
+        real_time
+            .map(|cluster| if cluster.backend == BackendKind::Fleet { "real network" } else { "loopback" }),
     );
     parts.extend(real.iter().map(ToString::to_string));
     parts.extend(
@@ -329,10 +330,11 @@ fn faults(clusters: &[&Conditions]) -> String {
 }
 
 /// The settings that all rows share. Swept ones have a column instead.
-fn common_settings<'a>(rows: impl Iterator<Item = &'a Vec<String>> + Clone) -> String {
+fn common_settings<'a>(rows: impl Iterator<Item = &'a Vec<Setting>> + Clone) -> String {
     let mut common = rows.clone().next().cloned().unwrap_or_default();
     common.retain(|setting| rows.clone().all(|settings| settings.contains(setting)));
 
+    let mut common: Vec<_> = common.into_iter().map(String::from).collect();
     if common.len() > SETTINGS_MAX {
         let more = common.split_off(SETTINGS_MAX).len();
         common.push(format!("and {more} more"));

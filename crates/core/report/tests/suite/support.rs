@@ -46,7 +46,8 @@ pub(crate) trait Synthetic: Sized {
         let pairs = point.split(", ").map(|pair| pair.split_once('=').expect("key=value"));
         self.with(|run| {
             run.labels.point = pairs.map(|(key, value)| (key, value.to_owned())).collect();
-            run.conditions.list_settings(&Vec::from_iter(point.split(", ").map(str::to_owned)));
+            run.conditions
+                .list_settings(&Vec::from_iter(point.split(", ").map(|pair| pair.to_owned().into())));
         })
     }
 

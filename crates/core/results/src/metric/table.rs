@@ -1,6 +1,6 @@
 //! The table of all metrics. `docs/design/method.md` explains how they are measured.
 
-use rumormill_protocol::Unit;
+use rumormill_protocol::{Observations, Unit};
 
 use super::{AcrossSeeds, Basis, Better, Kind, Level, Metric, MetricGroup, RegressionRule, Statistic};
 
@@ -9,6 +9,7 @@ macro_rules! metrics {
     ($($group:ident, $basis:ident {$(
         #[doc = $description:literal]
         $id:ident = $name:literal, $unit:ident, $kind:ident, $better:ident, $seeds:ident, $level:ident
+            $(needs $needs:ident)?
             $(=> $($rule:ident $(at $statistic:ident)?),+)?;
     )+})+) => {
         $($(
@@ -23,6 +24,7 @@ macro_rules! metrics {
                 level: Level::$level,
                 group: MetricGroup::$group,
                 basis: Basis::$basis,
+                needs: Observations::empty()$(.union(Observations::$needs))?,
                 rules: &[$($((RegressionRule::$rule, &[$(Statistic::$statistic)?]),)+)?],
                 statistic: None,
                 message_type: None,
@@ -37,8 +39,11 @@ macro_rules! metrics {
 
 // MetricGroup, Basis {
 //     /// Description
-//     CONSTANT = "name", Unit, Kind, Better, AcrossSeeds, Level => RegressionRule at Statistic, ...;
+//     CONSTANT = "name", Unit, Kind, Better, AcrossSeeds, Level needs OBSERVATION
+//         => RegressionRule at Statistic, ...;
 // }
+//
+// A result omits a row if the subject doesn't report the observation that it needs.
 //
 // `diff` judges the rows that have a rule. Without `at`, the rule applies to the bare name. Most latencies are
 // judged by their means, because the medians jump in whole hops, and convergence also by its p99, because a slow
@@ -58,19 +63,19 @@ metrics! {
         /// Cluster-wide bandwidth
         BANDWIDTH_CLUSTER = "bandwidth-cluster", Rate, Scalar, Lower, Mean, Main;
         /// Message payload
-        PAYLOAD = "payload", Rate, Scalar, Lower, Mean, Detail;
+        PAYLOAD = "payload", Rate, Scalar, Lower, Mean, Detail needs MESSAGES;
         /// Bandwidth saved by zstd
         ZSTD_SAVED = "zstd-saved", Fraction, Scalar, Higher, Mean, Main;
         /// IP packets per node per second
         PACKETS = "packets", Plain, Scalar, Lower, Mean, Main;
         /// Messages per node per second
-        MESSAGES = "messages", Plain, Scalar, Lower, Mean, Main;
+        MESSAGES = "messages", Plain, Scalar, Lower, Mean, Main needs MESSAGES;
         /// Copies per delivery
         WRITE_COPIES = "write-copies", Precise, Scalar, Lower, Mean, Listed;
         /// Duplicates per delivery
         DUPLICATES = "duplicates", Precise, Scalar, Lower, Mean, Main;
         /// Control messages per write
-        CONTROL_MESSAGES = "control-messages", Plain, Scalar, Lower, Mean, Listed;
+        CONTROL_MESSAGES = "control-messages", Plain, Scalar, Lower, Mean, Listed needs MESSAGE_DETAILS;
         /// Total bytes sent
         BANDWIDTH_TOTAL = "bandwidth-total", Bytes, Scalar, Lower, Mean, Detail;
         /// Cluster-wide cross-zone bandwidth
@@ -78,7 +83,7 @@ metrics! {
         /// Total bytes sent (kernel count)
         KERNEL_TOTAL = "kernel-total", Bytes, Scalar, Lower, Mean, Detail;
         /// Messages dropped
-        DROPPED = "dropped", Count, Scalar, Lower, Sum, Detail;
+        DROPPED = "dropped", Count, Scalar, Lower, Sum, Detail needs MESSAGE_DETAILS;
     }
 
     MessageTypes, Bytes {
@@ -88,29 +93,29 @@ metrics! {
 
     Convergence, Facts {
         /// Writes
-        WRITES = "writes", Count, Scalar, Neither, Mean, Listed;
+        WRITES = "writes", Count, Scalar, Neither, Mean, Listed needs WRITES;
     }
 
     Convergence, Times {
         /// Delivery latency (per node)
-        DELIVERY = "delivery", Seconds, Distribution, Lower, Merged, Main;
+        DELIVERY = "delivery", Seconds, Distribution, Lower, Merged, Main needs WRITES;
         /// Reliability (live nodes reached)
-        RELIABILITY = "reliability", Fraction, Scalar, Higher, Mean, Main;
+        RELIABILITY = "reliability", Fraction, Scalar, Higher, Mean, Main needs WRITES;
         /// Time to reach 99% of nodes
-        TIME_TO_99PCT = "time-to-99pct", Seconds, Distribution, Lower, Merged, Listed;
+        TIME_TO_99PCT = "time-to-99pct", Seconds, Distribution, Lower, Merged, Listed needs WRITES;
         /// Convergence latency
-        CONVERGENCE = "convergence", Seconds, Distribution, Lower, Merged, Main
+        CONVERGENCE = "convergence", Seconds, Distribution, Lower, Merged, Main needs WRITES
             => Shift at Mean, TTest at P99;
         /// Undelivered writes
-        UNDELIVERED = "undelivered", Count, Scalar, Lower, Sum, Main => Safety;
+        UNDELIVERED = "undelivered", Count, Scalar, Lower, Sum, Main needs WRITES => Safety;
         /// Deliveries missed by new nodes
-        UNDELIVERED_NEW = "undelivered-new", Count, Scalar, Lower, Sum, Listed;
+        UNDELIVERED_NEW = "undelivered-new", Count, Scalar, Lower, Sum, Listed needs WRITES;
         /// Deliveries later lost
-        DISAPPEARED = "disappeared", Count, Scalar, Lower, Sum, Listed => Safety;
+        DISAPPEARED = "disappeared", Count, Scalar, Lower, Sum, Listed needs LOST_WRITES => Safety;
         /// Rejected writes
-        REJECTED_WRITES = "rejected-writes", Count, Scalar, Lower, Sum, Listed => TTest;
+        REJECTED_WRITES = "rejected-writes", Count, Scalar, Lower, Sum, Listed needs WRITES => TTest;
         /// Unissued writes
-        UNISSUED_WRITES = "unissued-writes", Count, Scalar, Lower, Sum, Listed;
+        UNISSUED_WRITES = "unissued-writes", Count, Scalar, Lower, Sum, Listed needs WRITES;
     }
 
     Throughput, Facts {
@@ -135,52 +140,55 @@ metrics! {
 
     Detection, Facts {
         /// Failed nodes
-        FAILURES = "failures", Count, Scalar, Neither, Mean, Listed;
+        FAILURES = "failures", Count, Scalar, Neither, Mean, Listed needs DEATHS;
     }
 
     Detection, Times {
         /// Time to first suspicion
-        FIRST_SUSPECT = "first-suspect", Seconds, Distribution, Lower, Merged, Listed;
+        FIRST_SUSPECT = "first-suspect", Seconds, Distribution, Lower, Merged, Listed needs SUSPICIONS;
         /// Time to first detection
-        FIRST_DEAD = "first-dead", Seconds, Distribution, Lower, Merged, Listed;
+        FIRST_DEAD = "first-dead", Seconds, Distribution, Lower, Merged, Listed needs DEATHS;
         /// Detection latency
-        DETECTION = "detection", Seconds, Distribution, Lower, Merged, Main => Shift at Mean;
+        DETECTION = "detection", Seconds, Distribution, Lower, Merged, Main needs DEATHS => Shift at Mean;
         /// Detection latency per observer
-        DETECTION_PER_OBSERVER = "detection-per-observer", Seconds, Distribution, Lower, Merged, Listed;
+        DETECTION_PER_OBSERVER = "detection-per-observer", Seconds, Distribution, Lower, Merged, Listed
+            needs DEATHS;
         /// Undetected crashes
-        UNDETECTED = "undetected", Count, Scalar, Lower, Sum, Main => TTest;
+        UNDETECTED = "undetected", Count, Scalar, Lower, Sum, Main needs DEATHS => TTest;
         /// Partition detection, all views
-        PARTITION = "partition", Seconds, Scalar, Lower, Max, Listed;
+        PARTITION = "partition", Seconds, Scalar, Lower, Max, Listed needs DEATHS;
         /// False suspicions
-        FALSE_SUSPICIONS = "false-suspicions", Count, Scalar, Lower, Sum, Listed;
+        FALSE_SUSPICIONS = "false-suspicions", Count, Scalar, Lower, Sum, Listed needs SUSPICIONS;
         /// False positives (live nodes declared dead)
-        FALSE_POSITIVES = "false-positives", Count, Scalar, Lower, Sum, Main => TTest;
+        FALSE_POSITIVES = "false-positives", Count, Scalar, Lower, Sum, Main needs DEATHS => TTest;
         /// False positives with multiple observers
-        FALSE_POSITIVES_MULTI_OBSERVER = "false-positives-multi-observer", Count, Scalar, Lower, Sum, Listed;
+        FALSE_POSITIVES_MULTI_OBSERVER = "false-positives-multi-observer", Count, Scalar, Lower, Sum, Listed
+            needs DEATHS;
         /// False positives about healthy nodes, per observer
-        FALSE_POSITIVES_HEALTHY = "false-positives-healthy", Count, Scalar, Lower, Sum, Listed;
+        FALSE_POSITIVES_HEALTHY = "false-positives-healthy", Count, Scalar, Lower, Sum, Listed needs DEATHS;
         /// False positives between healthy nodes
-        FALSE_POSITIVES_BOTH_HEALTHY = "false-positives-both-healthy", Count, Scalar, Lower, Sum, Detail;
+        FALSE_POSITIVES_BOTH_HEALTHY = "false-positives-both-healthy", Count, Scalar, Lower, Sum, Detail
+            needs DEATHS;
         /// Membership recovery time
-        RECOVERY = "recovery", Seconds, Scalar, Lower, Max, Main => TTest;
+        RECOVERY = "recovery", Seconds, Scalar, Lower, Max, Main needs DEATHS => TTest;
     }
 
     CatchUp, Times {
         /// Catch-up time
-        CATCH_UP = "catch-up", Seconds, Distribution, Lower, Mean, Main => TTest;
+        CATCH_UP = "catch-up", Seconds, Distribution, Lower, Mean, Main needs CATCH_UP => TTest;
         /// Catch-up traffic per node
-        CATCH_UP_BYTES = "catch-up-bytes", Bytes, Distribution, Lower, Mean, Main => TTest;
+        CATCH_UP_BYTES = "catch-up-bytes", Bytes, Distribution, Lower, Mean, Main needs CATCH_UP => TTest;
     }
 
     Churn, Times {
         /// Perceived restart downtime
-        RESTART_MISSING = "restart-missing", Seconds, Distribution, Neither, Mean, Listed;
+        RESTART_MISSING = "restart-missing", Seconds, Distribution, Neither, Mean, Listed needs CHURN;
         /// Join propagation latency
-        JOIN_PROPAGATION = "join-propagation", Seconds, Distribution, Lower, Mean, Main => Shift;
+        JOIN_PROPAGATION = "join-propagation", Seconds, Distribution, Lower, Mean, Main needs CHURN => Shift;
         /// Member discovery time after a join
-        JOIN_DISCOVERY = "join-discovery", Seconds, Distribution, Lower, Mean, Listed;
+        JOIN_DISCOVERY = "join-discovery", Seconds, Distribution, Lower, Mean, Listed needs CHURN;
         /// Leave propagation latency
-        LEAVE_PROPAGATION = "leave-propagation", Seconds, Distribution, Lower, Mean, Listed;
+        LEAVE_PROPAGATION = "leave-propagation", Seconds, Distribution, Lower, Mean, Listed needs CHURN;
     }
 
     Consistency, Times {

@@ -2,25 +2,25 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use rumormill_scenario::{BackendKind, Clock, FaultKind, Scenario, Trace};
+use rumormill_scenario::{BackendKind, Boot, Case, Clock, FaultKind, Scenario, Setting, Trace, key};
 use serde::{Deserialize, Serialize};
 
 use crate::{format::distinct, redact_setting};
 
 /// The prefixes of settings that can appear in [`Conditions::settings`].
 const LISTED: [&str; 5] = ["cluster.", "group ", "network.", "node.", "workload."];
-/// The prefixes of settings that have their own field, or say little about a result.
+/// The keys that have their own field, or say little about a result.
 const UNLISTED: [&str; 14] = [
     "cluster.age",
     "cluster.keys_per_node",
     "cluster.value_bytes",
-    "network.between",
     "network.downlink_rate",
     "network.jitter",
     "network.latency",
-    "network.loss=",
+    "network.loss",
     "network.rate",
     "workload.trace",
+    "workload.trace_from",
     "workload.values",
     "workload.write_bytes",
     "workload.writers",
@@ -66,7 +66,7 @@ pub struct Conditions {
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub omits_crash_round: bool,
     /// Other settings that differ from the defaults, as `key=value`.
-    pub settings: Vec<String>,
+    pub settings: Vec<Setting>,
 }
 
 /// Link properties. Each list holds the distinct values across zones and groups.
@@ -101,10 +101,10 @@ pub struct Gossip {
 }
 
 impl Gossip {
-    fn new(scenario: &Scenario) -> Self {
-        let node = &scenario.node.capabilities;
+    fn new(case: &Case) -> Self {
+        let node = case.subject();
         let interval = node.sync.and_then(|sync| sync.interval).unwrap_or(node.gossip_interval);
-        let suspicion = node.suspicion_timeout.map(|timeout| timeout.for_nodes(scenario.cluster.nodes));
+        let suspicion = node.suspicion_timeout.map(|timeout| timeout.for_nodes(case.cluster.nodes));
         Self {
             fanout: node.fanout.map(|peers| peers as u64),
             interval_seconds: node.fanout.and(Some(interval.as_secs_f64())),
@@ -202,36 +202,39 @@ impl TraceStats {
 impl Conditions {
     /// Whether latencies were measured on the wall clock, rather than modeled.
     pub fn is_real_time(&self) -> bool {
-        !self.backend.has_virtual_time() && self.clock != Some(Clock::Stepped)
+        self.backend != BackendKind::Sim && self.clock != Some(Clock::Stepped)
     }
 
     /// Whether the nodes joined through seed nodes. A warm boot has a boot time too, but it says nothing about
     /// the protocol.
     pub fn boots_by_joining(&self) -> bool {
-        self.settings.iter().any(|setting| setting == "cluster.boot=join")
+        self.settings
+            .iter()
+            .any(|setting| setting.key == key::BOOT.path && setting.value == Boot::Join.name())
     }
 
     /// Describes a run that has yet to happen.
-    pub fn planned(scenario: &Scenario) -> Self {
-        let Scenario { cluster, workload, phases, plan, .. } = scenario;
+    pub fn planned(case: &Case) -> Self {
+        let Scenario { cluster, workload, phases, .. } = &**case;
+        let plan = case.plan();
         let faults = plan.faults.iter().map(|fault| (fault.kind, fault.nodes.len() as u64));
-        let joined = scenario.total_nodes() - cluster.nodes;
+        let joined = case.total_nodes() - cluster.nodes;
 
         let warm_up_writes = workload.writes_per_second * phases.warm_up.as_secs_f64();
-        let writes = scenario.random_write_count() - warm_up_writes + scenario.fixed_writes().count as f64;
-        let writers = scenario.workload.writers.nodes().len();
-        let is_recorded = scenario.traced_workload().is_some_and(|trace| trace.outline.has_recorded_values);
-        let starts_empty = scenario.traced_workload().is_some_and(Trace::starts_empty);
-        let has_own_size = scenario.random_write_count() > 0.0 && scenario.workload.values.file().is_none();
+        let writes = case.random_write_count() - warm_up_writes + case.fixed_writes().count as f64;
+        let writers = case.writers().len();
+        let is_recorded = case.traced_workload().is_some_and(|trace| trace.outline.has_recorded_values);
+        let starts_empty = case.traced_workload().is_some_and(Trace::starts_empty);
+        let has_own_size = case.random_write_count() > 0.0 && case.workload.values.file().is_none();
 
         let mut conditions = Self {
             nodes: cluster.nodes as u64,
-            backend: scenario.run.on,
-            clock: scenario.clock(),
-            fidelity: scenario.clock().is_none().then(|| scenario.run.fidelity.to_string()),
-            model_of: scenario.node.capabilities.model_of.map(str::to_owned),
-            network: Network::new(scenario),
-            gossip: Gossip::new(scenario),
+            backend: case.mode().backend(),
+            clock: case.mode().clock(),
+            fidelity: case.mode().fidelity().map(|fidelity| fidelity.to_string()),
+            model_of: case.subject().model_of.map(str::to_owned),
+            network: Network::new(case),
+            gossip: Gossip::new(case),
             workload: Workload {
                 writes_per_second: writes / phases.measure.as_secs_f64(),
                 writers: (writers < cluster.nodes).then_some(writers as u64),
@@ -239,12 +242,12 @@ impl Conditions {
                 value_file: None,
                 changed_fraction: None,
                 write_bytes: has_own_size.then_some(workload.write_bytes as f64),
-                state_bytes_per_node: Some(scenario.stored_data().bytes as f64 / cluster.nodes as f64),
-                age_seconds: scenario.assumed_age().filter(|_| !starts_empty).map(|age| age.as_secs_f64()),
+                state_bytes_per_node: Some(case.stored_data().bytes as f64 / cluster.nodes as f64),
+                age_seconds: case.assumed_age().filter(|_| !starts_empty).map(|age| age.as_secs_f64()),
             },
             trace: workload.trace.as_ref().map(|trace| TraceStats::new(trace, phases.measure)),
             measured_seconds: phases.measure.as_secs_f64(),
-            omits_crash_round: !phases.crash_round && !scenario.has_crash_round_by_default(),
+            omits_crash_round: !phases.crash_round && !case.has_crash_round_by_default(),
             ..Self::default()
         };
         conditions.count_events(faults, joined as u64, plan.leaves.len() as u64);
@@ -266,25 +269,25 @@ impl Conditions {
     }
 
     /// Fills in [`settings`](Self::settings), given all that differ from the defaults.
-    pub fn list_settings(&mut self, changed_settings: &[String]) {
+    pub fn list_settings(&mut self, changed_settings: &[Setting]) {
         let settings = changed_settings.iter().filter(|setting| {
-            LISTED.iter().any(|prefix| setting.starts_with(prefix))
-                && !UNLISTED.iter().any(|key| setting.starts_with(key))
+            LISTED.iter().any(|prefix| setting.key.starts_with(prefix))
+                && !UNLISTED.iter().any(|key| setting.key.split('.').take(2).eq(key.split('.')))
         });
-        self.settings = settings.map(|setting| redact_setting(setting)).collect();
+        self.settings = settings.map(redact_setting).collect();
     }
 }
 
 impl Network {
-    fn new(scenario: &Scenario) -> Self {
-        let zones = scenario.zones.len();
-        let links: Vec<_> = scenario.network_paths().collect();
+    fn new(case: &Case) -> Self {
+        let zones = case.zones.len();
+        let links: Vec<_> = case.network_paths().collect();
 
-        let common = &scenario.network;
+        let common = &case.network;
         let mut up: Vec<_> =
             links.iter().map(|link| link.rate.bits_per_second.or(common.rate.bits_per_second)).collect();
         let mut down = vec![common.downlink_rate.bits_per_second];
-        for (_, [uplink, downlink]) in scenario.group_link_rates() {
+        for (_, [uplink, downlink]) in case.group_link_rates() {
             up.push(uplink.bits_per_second);
             down.push(downlink.bits_per_second);
         }

@@ -3,6 +3,7 @@
 
 use std::path::{Component, Path};
 
+use rumormill_scenario::Setting;
 use serde::{Deserialize, Serialize};
 
 use crate::Environment;
@@ -62,9 +63,14 @@ pub fn command_line(arguments: &[String], working_directory: &Path) -> String {
     line
 }
 
-/// Removes secrets and all but the last component of absolute paths from a `key=value` setting.
-pub fn redact_setting(setting: &str) -> String {
-    redact(setting, None)
+/// Removes secrets and private paths from a setting.
+pub fn redact_setting(setting: &Setting) -> Setting {
+    redact_line(&String::from(setting.clone())).into()
+}
+
+/// Like [`redact_setting`], for a line of a scenario file.
+pub fn redact_line(line: &str) -> String {
+    redact(line, None)
 }
 
 /// Redacts an argument or a setting, which may consist of `key=value` pairs and comma-separated lists.

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use rumormill_scenario::Setting;
 use serde::{Deserialize, Serialize};
 
 use crate::{Bottleneck, LimitCause, Metric, Point, Row, Status, Summary, format::write_rate, metric};
@@ -48,7 +49,7 @@ pub struct LoadResult {
     /// The user's thresholds that a step had to meet.
     pub step_thresholds: BTreeSet<String>,
     /// The [`public_settings`](crate::Origin::public_settings), apart from those that the search replaces.
-    pub changed_settings: Vec<String>,
+    pub changed_settings: Vec<Setting>,
 }
 
 /// The role of a row in a load test.

@@ -10,7 +10,7 @@ const NODES: &str = "cluster.nodes";
 const RATE: &str = "workload.writes_per_second";
 
 /// Display names for keys whose last segment would be unclear.
-const NOUNS: [(&str, &str); 13] = [
+const NOUNS: [(&str, &str); 11] = [
     (RATE, "writes per second"),
     ("cluster.state_bytes", "state per node"),
     ("cluster.value_bytes", "value size"),
@@ -21,8 +21,6 @@ const NOUNS: [(&str, &str); 13] = [
     ("fault.loss", "fault packet loss"),
     ("fault.at", "fault start"),
     ("fault.for", "fault duration"),
-    ("node.suspicion_mult", "suspicion multiplier"),
-    ("node.retransmit_mult", "retransmit multiplier"),
     ("node.sync_interval", "interval"),
 ];
 
@@ -135,7 +133,10 @@ impl Parameter {
     /// The display name, such as `packet loss`.
     pub fn noun(&self) -> String {
         let known = NOUNS.iter().find(|(key, _)| *key == self.key);
-        known.map_or_else(|| last_key_segment(&self.key).replace('_', " "), |(_, noun)| (*noun).to_owned())
+        let words = last_key_segment(&self.key)
+            .split('_')
+            .map(|word| if word == "mult" { "multiplier" } else { word });
+        known.map_or_else(|| Vec::from_iter(words).join(" "), |(_, noun)| (*noun).to_owned())
     }
 
     /// The axis title.

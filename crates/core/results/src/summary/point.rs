@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, fmt};
 
 use rumormill_protocol::{Error, Unit};
-use rumormill_scenario::Matrix;
+use rumormill_scenario::{Matrix, Setting};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -32,16 +32,16 @@ impl Point {
     /// position in their list, as in `#2`.
     pub fn all(matrix: &Matrix) -> Vec<Self> {
         let public_value = |key: &str, value: &String| {
-            let setting = format!("{key}={value}");
+            let setting = Setting { key: key.to_owned(), value: value.clone() };
             if redact_setting(&setting) == setting {
                 return value.clone();
             }
-            let pairs = matrix.cases.iter().flat_map(|case| &case.point);
+            let pairs = matrix.points.iter().flatten();
             let list = distinct(pairs.filter(|(other, _)| other == key).map(|(_, value)| value));
             format!("#{}", 1 + list.iter().take_while(|other| **other != value).count())
         };
 
-        let points = matrix.cases.iter().map(|case| case.point.iter());
+        let points = matrix.points.iter().map(|point| point.iter());
         points.map(|pairs| pairs.map(|(key, value)| (key, public_value(key, value))).collect()).collect()
     }
 

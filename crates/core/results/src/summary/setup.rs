@@ -1,6 +1,6 @@
 //! What a summary keeps of its runs' inputs, so that `diff` can compare it without them.
 
-use rumormill_scenario::explicit_settings;
+use rumormill_scenario::{Setting, explicit_settings};
 use serde::{Deserialize, Serialize};
 
 use crate::{Labels, Origin, Row, Run, RunEntry, StrategyInfo, VerdictStatus, redact_setting};
@@ -18,7 +18,7 @@ pub struct Setup {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_catch_up_unreported: bool,
     /// See [`Origin::public_settings`].
-    pub settings: Vec<String>,
+    pub settings: Vec<Setting>,
 }
 
 impl Setup {
@@ -40,12 +40,12 @@ impl Origin {
     }
 
     /// The [`explicit_settings`], without secrets and private paths.
-    pub fn public_settings(&self) -> Vec<String> {
+    pub fn public_settings(&self) -> Vec<Setting> {
         if !self.is_complete() {
             return self.changed_settings.clone();
         }
         let settings = explicit_settings(&self.scenario_toml, &self.changed_settings);
-        settings.iter().map(|setting| redact_setting(setting)).collect()
+        settings.iter().map(redact_setting).collect()
     }
 }
 

@@ -52,17 +52,17 @@ proptest! {
                 builder = next;
             }
         }
-        let Ok(matrix) = builder.into_matrix(ScenarioBuilder::finish) else { return Ok(()) };
+        let Ok(matrix) = builder.into_matrix(|_| Ok(())) else { return Ok(()) };
 
         let protocols = testing::protocols();
-        changed_settings(&matrix.cases[0].scenario, &protocols);
-        unused_keys(&matrix.cases[0].scenario, &protocols, PartialEq::eq);
+        changed_settings(&matrix.cases[0], &protocols);
+        unused_keys(&matrix.cases[0], &protocols, PartialEq::eq);
 
         let text = matrix.to_toml();
         prop_assume!(!text.contains("a.toml"), "a file can't list programs");
         let mut reloaded = ScenarioBuilder::new(protocols);
         reloaded.overlay(&text)?;
-        prop_assert!(reloaded.into_matrix(ScenarioBuilder::finish)?.cases == matrix.cases, "{text}");
+        prop_assert!(reloaded.into_matrix(|_| Ok(()))?.cases == matrix.cases, "{text}");
     }
 
     #[test]

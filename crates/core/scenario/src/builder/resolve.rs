@@ -1,9 +1,9 @@
-//! Turns the merged layers into a [`Scenario`], filling in the defaults that depend on other keys.
+//! Turns the merged layers into a [`Case`], filling in the defaults that depend on other keys.
 
-use rumormill_protocol::Error;
+use rumormill_protocol::{Error, SubjectKind};
 
 use crate::{
-    Boot, Clock, Fault, Scenario, ScenarioBuilder, Trace,
+    BackendKind, Boot, Case, Clock, Fault, Scenario, ScenarioBuilder, Trace, key,
     paths::invalid_value,
     protocols::PRESET,
     rules,
@@ -13,11 +13,31 @@ use crate::{
 };
 
 impl ScenarioBuilder {
-    /// Validates the combined layers and builds the scenario, ignoring `[matrix]`.
+    /// Resolves the combined layers, ignoring `[matrix]`.
     ///
     /// # Errors
     /// If two settings contradict each other.
-    pub fn finish(mut self) -> Result<Scenario, Error> {
+    pub fn finish(mut self) -> Result<Case, Error> {
+        let scenario = self.settings()?;
+        self.resolve(scenario)
+    }
+
+    /// Validates complete settings, and adapts them to their subject.
+    pub(crate) fn resolve(&self, mut scenario: Scenario) -> Result<Case, Error> {
+        rules::check_totals(&scenario)?;
+        let mut case = if scenario.subject().kind == SubjectKind::Program {
+            scenario.run.on = BackendKind::Programs;
+            Case::new(scenario)?.without_unsupported()?
+        } else {
+            Case::new(scenario)?
+        };
+
+        case.scenario.phases.warm_up = self.warm_up(&case);
+        Ok(case)
+    }
+
+    /// The settings as the user would write them out in full.
+    pub(crate) fn settings(&mut self) -> Result<Scenario, Error> {
         self.clamp_default_size()?;
         let mut scenario: Scenario = self.explicit.clone().try_into().expect("every key was checked");
         scenario.workload.values = self.values();
@@ -43,21 +63,22 @@ impl ScenarioBuilder {
 
         self.reject_unsupported_keys(&scenario)?;
         self.complete_sizes(&mut scenario)?;
-        rules::check(&mut scenario)?;
         Ok(scenario)
     }
 
     fn apply_dependent_defaults(&self, scenario: &mut Scenario) {
         let is_unset = |path| self.get(path).is_none();
-        scenario.has_fixed_warm_up = !is_unset("phases.warm_up");
+        if let Some(shortest) = self.shortest_warm_up.filter(|_| !self.sets_warm_up()) {
+            scenario.phases.warm_up = shortest;
+        }
 
-        if is_unset("clock") && scenario.run.on.needs_real_time() {
+        if is_unset("clock") && matches!(scenario.run.on, BackendKind::Fleet | BackendKind::Programs) {
             scenario.run.clock = Clock::Real;
         }
         // Real nodes that are compared with virtual time need the same network.
-        let has = |key, value| self.values_of(key).iter().any(|other| other == value);
-        let has_virtual_time =
-            scenario.run.clock == Clock::Stepped || has("clock", "stepped") || has("on", "sim");
+        let has_virtual_time = scenario.run.clock == Clock::Stepped
+            || self.includes(key::CLOCK, Clock::Stepped)
+            || self.includes(key::ON, BackendKind::Sim);
         if is_unset("network.latency") && has_virtual_time {
             scenario.network.latency = SIMULATED_LATENCY;
         }

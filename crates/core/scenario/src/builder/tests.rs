@@ -7,9 +7,9 @@ use rumormill_node::NodeSettings;
 use rumormill_protocol::Settings;
 
 use super::*;
-use crate::{Direction, FaultKind, NodeSelector, RestartAddress, Scenario, presets, testing};
+use crate::{Case, Direction, FaultKind, NodeSelector, RestartAddress, presets, testing};
 
-fn node(scenario: &Scenario) -> NodeSettings {
+fn node(scenario: &Case) -> NodeSettings {
     scenario.node.get().cloned().expect("our own node")
 }
 
@@ -206,9 +206,7 @@ fn writes_of_a_preset_fit_the_protocol_and_long_writes_are_rejected() {
         let mut builder = testing::preset("writes");
         builder.set_axis("protocol", protocols).expect("protocols");
         settings.iter().for_each(|setting| builder.set(setting).expect("a valid setting"));
-        builder
-            .into_matrix(ScenarioBuilder::finish)
-            .map(|matrix| matrix.cases[0].scenario.workload.write_bytes)
+        builder.into_matrix(|_| Ok(())).map(|matrix| matrix.cases[0].workload.write_bytes)
     };
 
     assert_eq!(bytes(&["rumormill"], &[]), Ok(1_024));
@@ -471,11 +469,11 @@ fn a_protocol_accepts_only_its_own_settings() {
     builder.set_axis("protocol", &["rumormill", "foca"]).expect("protocols");
     builder.set("node.gossip_members=5").expect("a setting of one of them");
     builder.set("node.retransmit_mult=7").expect("a setting of both");
-    let matrix = builder.into_matrix(ScenarioBuilder::finish).expect("each setting belongs to a protocol");
-    let foca = matrix.cases[1].scenario.to_toml();
+    let matrix = builder.into_matrix(|_| Ok(())).expect("each setting belongs to a protocol");
+    let foca = matrix.cases[1].to_toml();
     assert!(foca.contains("gossip_members = 5\n"), "{foca}");
     assert!(foca.contains("retransmit_mult = 7\n"), "{foca}");
-    assert_eq!(node(&matrix.cases[0].scenario).retransmit_mult, 7);
+    assert_eq!(node(&matrix.cases[0]).retransmit_mult, 7);
 }
 
 #[test]

@@ -7,8 +7,8 @@ use rumormill_protocol::{Error, NodeId};
 
 use super::conflict;
 use crate::{
-    Fault, FaultKind, FaultSettings, Phases, PlannedFault, RecurrenceTiming, Scenario, limits::FAULTS_MAX,
-    trace,
+    Case, Fault, FaultKind, FaultSettings, Phases, PlannedFault, RecurrenceTiming, Scenario,
+    limits::FAULTS_MAX, trace,
 };
 
 /// Limit on rekeyed nodes, because each one changes connectivity across the whole cluster.
@@ -65,7 +65,7 @@ fn check_outages(faults: &[Fault], nodes: usize) -> Result<(), Error> {
 }
 
 /// Checks that some node is always up, counting the events of a trace.
-fn check_trace_outages(scenario: &Scenario) -> Result<(), Error> {
+fn check_trace_outages(scenario: &Case) -> Result<(), Error> {
     if scenario.workload.trace.is_none() {
         return Ok(());
     }
@@ -254,7 +254,7 @@ fn recurrence(fault: &Fault, nodes: usize) -> Result<(), Error> {
 }
 
 /// Checks rules that depend on the selected nodes.
-pub(super) fn check_planned(scenario: &Scenario) -> Result<(), Error> {
+pub(super) fn check_planned(scenario: &Case) -> Result<(), Error> {
     writers(scenario)?;
     check_trace_outages(scenario)?;
 
@@ -277,7 +277,7 @@ pub(super) fn check_planned(scenario: &Scenario) -> Result<(), Error> {
 }
 
 /// Checks that every node with a scheduled write is up at that time.
-fn writers(scenario: &Scenario) -> Result<(), Error> {
+fn writers(scenario: &Case) -> Result<(), Error> {
     for write in &scenario.writes {
         let Some(node) = write.node else { continue };
         if scenario.plan.leaves.iter().any(|&(at, leaver)| leaver == node && at <= write.at) {

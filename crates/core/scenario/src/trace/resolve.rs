@@ -96,7 +96,7 @@ impl ScenarioBuilder {
                 let problem = "is set, but the trace supplies the state and all writes".to_owned();
                 return Err(Error::conflict(key, problem, "remove it, or the option that sets it"));
             }
-            scenario.adopt_workload(&mut trace)?;
+            scenario.adopt_workload(&mut trace, self.get("phases.warm_up").is_some())?;
         }
         scenario.workload.trace = Some(trace);
         Ok(())
@@ -104,10 +104,10 @@ impl ScenarioBuilder {
 }
 
 impl Scenario {
-    fn adopt_workload(&mut self, trace: &mut Trace) -> Result<(), Error> {
+    fn adopt_workload(&mut self, trace: &mut Trace, has_warm_up: bool) -> Result<(), Error> {
         let from = self.workload.trace_from.unwrap_or_default();
         let available = from.saturating_sub(trace.outline.starts_at);
-        if !std::mem::replace(&mut self.has_fixed_warm_up, true) {
+        if !has_warm_up {
             self.phases.warm_up = available;
         }
 

@@ -1,6 +1,6 @@
 //! Estimates the memory that the nodes' keys and values occupy.
 
-use crate::{Boot, Scenario};
+use crate::{Boot, Case};
 use std::collections::BTreeSet;
 
 /// Memory per key on top of its value. All nodes in a process share the initial state.
@@ -16,7 +16,7 @@ const WRITE_COPIES_MAX: f64 = 20.0;
 /// A joining node receives the state from several neighbors at once.
 const TRANSFER_COPIES: f64 = 5.0;
 
-impl Scenario {
+impl Case {
     /// The peak memory of the initial state and its copies in one process, in bytes.
     pub fn state_memory_bytes(&self) -> f64 {
         let data = self.stored_data();

@@ -1,11 +1,11 @@
 //! Derives value and state sizes from each other, and checks them against protocol limits.
 
-use rumormill_protocol::{Error, MAX_VALUE_BYTES, ProtocolCapabilities, units};
+use rumormill_protocol::{Error, MAX_VALUE_BYTES, Subject, units};
 use serde::{Deserialize, Serialize};
 use toml::{Table, Value};
 
 use super::values;
-use crate::{Scenario, ScenarioBuilder, limits::KEYS_PER_NODE_MAX, paths, trace};
+use crate::{Case, Scenario, ScenarioBuilder, limits::KEYS_PER_NODE_MAX, paths, trace};
 
 pub(crate) const VALUE_BYTES: &str = "cluster.value_bytes";
 pub(crate) const WRITE_BYTES: &str = "workload.write_bytes";
@@ -31,7 +31,7 @@ impl ScenarioBuilder {
     /// # Errors
     /// If `bytes` is out of range.
     pub fn set_default_size(&mut self, bytes: usize) -> Result<(), Error> {
-        self.set(&format!("{WRITE_BYTES}={bytes}"))?;
+        self.set_value(WRITE_BYTES, (bytes as i64).into())?;
         self.has_default_size = true;
         Ok(())
     }
@@ -131,7 +131,7 @@ impl ScenarioBuilder {
         let cluster = &scenario.cluster;
         let mut sizes = Vec::new();
         sizes.extend(scenario.longest_write().zip(self.size_limit(|_| true)));
-        let keeps_state = |capabilities: &ProtocolCapabilities| !capabilities.writes_are_events;
+        let keeps_state = |subject: &Subject| !subject.writes_are_events;
         if cluster.keys_per_node > 0 {
             let longest = scenario.longest_value(VALUE_BYTES, cluster.value_bytes);
             sizes.extend(self.size_limit(keeps_state).map(|limit| (longest, limit)));
@@ -158,11 +158,11 @@ impl ScenarioBuilder {
     }
 
     /// The lowest limit among the protocols that match `counts`.
-    fn size_limit(&self, counts: fn(&ProtocolCapabilities) -> bool) -> Option<SizeLimit> {
+    fn size_limit(&self, counts: fn(&Subject) -> bool) -> Option<SizeLimit> {
         let mut limits = Vec::new();
-        for (protocol, capabilities) in self.capabilities().into_iter().filter(|(_, own)| counts(own)) {
-            let bytes = capabilities.write_bytes_max.unwrap_or(MAX_VALUE_BYTES);
-            limits.push(SizeLimit { protocol, bytes, cause: capabilities.write_limit_reason });
+        for subject in self.subjects().into_iter().filter(counts) {
+            let bytes = subject.write_bytes_max.unwrap_or(MAX_VALUE_BYTES);
+            limits.push(SizeLimit { protocol: subject.name, bytes, cause: subject.write_limit_reason });
         }
 
         limits.into_iter().min_by_key(|limit| limit.bytes)
@@ -209,6 +209,16 @@ pub struct StoredData {
 }
 
 impl Scenario {
+    /// The largest value size and the key that determines it: `(key, bytes)` unless values come from a file.
+    pub(crate) fn longest_value(&self, key: &'static str, bytes: usize) -> (&'static str, usize) {
+        if let Some(trace) = self.traced_workload() {
+            return (trace::KEY, trace.outline.longest_value_bytes);
+        }
+        self.workload.values.file().map_or((key, bytes), |file| (values::KEY, file.longest_bytes()))
+    }
+}
+
+impl Case {
     /// The size of the initial state, or the peak of a trace's. Zero for protocols that treat writes as events.
     pub fn stored_data(&self) -> StoredData {
         if let Some(trace) = self.traced_workload().filter(|_| self.owner_count() > 0) {
@@ -219,13 +229,5 @@ impl Scenario {
         let keys = cluster.keys_per_node + usize::from(cluster.constant_bytes > 0);
         let bytes = cluster.keys_per_node * cluster.value_bytes + cluster.constant_bytes;
         StoredData { keys: self.owner_count() * keys, bytes: self.owner_count() * bytes }
-    }
-
-    /// The largest value size and the key that determines it: `(key, bytes)` unless values come from a file.
-    pub(crate) fn longest_value(&self, key: &'static str, bytes: usize) -> (&'static str, usize) {
-        if let Some(trace) = self.traced_workload() {
-            return (trace::KEY, trace.outline.longest_value_bytes);
-        }
-        self.workload.values.file().map_or((key, bytes), |file| (values::KEY, file.longest_bytes()))
     }
 }

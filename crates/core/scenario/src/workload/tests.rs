@@ -5,7 +5,7 @@ use std::time::Duration;
 use expect_test::expect;
 use rumormill_protocol::Error;
 
-use crate::{Scenario, ScenarioBuilder, ValueFile, Values, testing};
+use crate::{Case, ScenarioBuilder, ValueFile, Values, testing};
 
 fn builder(preset: &str, settings: &[&str]) -> Result<ScenarioBuilder, Error> {
     let mut builder = testing::preset(preset);
@@ -15,7 +15,7 @@ fn builder(preset: &str, settings: &[&str]) -> Result<ScenarioBuilder, Error> {
     Ok(builder)
 }
 
-fn scenario(preset: &str, settings: &[&str]) -> Scenario {
+fn scenario(preset: &str, settings: &[&str]) -> Case {
     builder(preset, settings).and_then(ScenarioBuilder::finish).expect("a valid scenario")
 }
 
@@ -108,12 +108,7 @@ fn a_printed_matrix_derives_its_sizes_and_rates_in_each_point() {
         "matrix.value_bytes=[100, 1000]",
     ];
     let facts = |builder: ScenarioBuilder| {
-        let points = builder
-            .into_matrix(ScenarioBuilder::finish)
-            .expect("a matrix")
-            .cases
-            .into_iter()
-            .map(|point| point.scenario);
+        let points = builder.into_matrix(|_| Ok(())).expect("a matrix").cases.into_iter().map(|point| point);
         Vec::from_iter(points.map(|point| {
             (point.cluster.keys_per_node, point.workload.write_bytes, point.workload.writes_per_second)
         }))
@@ -122,7 +117,7 @@ fn a_printed_matrix_derives_its_sizes_and_rates_in_each_point() {
     let original = builder("writes", &settings).expect("valid settings");
     let mut printed = testing::builder();
     printed
-        .overlay(&original.clone().into_matrix(ScenarioBuilder::finish).expect("a matrix").to_toml())
+        .overlay(&original.clone().into_matrix(|_| Ok(())).expect("a matrix").to_toml())
         .expect("printed by to_toml");
 
     let expected = [(40, 100, 5.0), (4, 1_000, 5.0), (40, 100, 10.0), (4, 1_000, 10.0)];
@@ -164,7 +159,7 @@ fn random_crashes_spare_the_only_writer() {
     for seed in 0..20 {
         let settings = ["cluster.nodes=5", "workload.writers=1", "fault.nodes=3", &format!("seed={seed}")];
         let scenario = scenario("crash", &settings);
-        assert!(!scenario.plan.faults[0].nodes.contains(&scenario.workload.writers.nodes()[0]));
+        assert!(!scenario.plan.faults[0].nodes.contains(&scenario.writers()[0]));
     }
 
     expect![[r#"

@@ -8,7 +8,7 @@ use rumormill_protocol::{
 use schemars::Schema;
 use toml::Value;
 
-use crate::{NodeSelector, Owners, Scenario, node_selector::Amount};
+use crate::{Case, NodeSelector, Owners, Scenario, node_selector::Amount};
 
 pub(crate) const KEY: &str = "workload.writers";
 
@@ -17,12 +17,11 @@ pub(crate) const KEY: &str = "workload.writers";
 pub struct Writers {
     /// A count or a percentage.
     amount: NodeSelector,
-    nodes: Vec<NodeId>,
 }
 
 impl Default for Writers {
     fn default() -> Self {
-        Self { amount: NodeSelector::Percent(100.0), nodes: Vec::new() }
+        Self { amount: NodeSelector::Percent(100.0) }
     }
 }
 
@@ -31,7 +30,7 @@ impl Syntax for Writers {
 
     fn read(value: &Value) -> Option<Self> {
         let amount = Amount::read(value).filter(|amount| amount.count(1) > 0)?;
-        Some(Self { amount, nodes: Vec::new() })
+        Some(Self { amount })
     }
 
     fn write(writers: Self) -> Value {
@@ -51,16 +50,11 @@ impl Writers {
     pub(crate) fn count(&self, nodes: usize) -> usize {
         self.amount.count(nodes)
     }
-
-    /// The writers in the initial cluster, sorted.
-    pub fn nodes(&self) -> &[NodeId] {
-        &self.nodes
-    }
 }
 
 impl Scenario {
     /// Selects the writers. The selection depends only on their number, the number of nodes and the seed.
-    pub(crate) fn select_writers(&mut self) -> Result<(), Error> {
+    pub(crate) fn select_writers(&self) -> Result<Vec<NodeId>, Error> {
         let nodes = self.cluster.nodes;
         let count = self.workload.writers.count(nodes);
         if count > nodes {
@@ -78,21 +72,22 @@ impl Scenario {
             writers = writers.partial_shuffle(&mut random, count).0.to_vec();
             writers.sort_unstable();
         }
-        self.workload.writers.nodes = writers;
-        Ok(())
+        Ok(writers)
     }
+}
 
+impl Case {
     /// The writer that random crashes and leaves spare to keep the workload running. `None` if all nodes
     /// write.
     pub(crate) fn protected_writer(&self) -> Option<NodeId> {
-        let writers = self.workload.writers.nodes();
+        let writers = self.writers();
         if writers.len() < self.cluster.nodes { writers.first().copied() } else { None }
     }
 
     /// A node's index among all writers, including later joiners. `None` if it doesn't write.
     pub fn writer_index(&self, node: NodeId) -> Option<usize> {
         if node.index() < self.cluster.nodes {
-            return self.workload.writers.nodes().binary_search(&node).ok();
+            return self.writers().binary_search(&node).ok();
         }
         let earlier = self.workload.writers.count(node.index());
         (self.workload.writers.count(node.index() + 1) > earlier).then_some(earlier)
@@ -100,7 +95,7 @@ impl Scenario {
 
     /// A node's index among the [key owners](Self::owner_count). `None` if it starts without keys.
     pub fn owner_index(&self, node: NodeId) -> Option<usize> {
-        if self.node.capabilities.writes_are_events {
+        if self.subject().writes_are_events {
             return None;
         }
         match self.cluster.owners {
@@ -112,7 +107,7 @@ impl Scenario {
     /// The number of nodes that start with keys, including those that join later.
     pub fn owner_count(&self) -> usize {
         match self.cluster.owners {
-            _ if self.node.capabilities.writes_are_events => 0,
+            _ if self.subject().writes_are_events => 0,
             Owners::All => self.total_nodes(),
             Owners::Writers => self.workload.writers.count(self.total_nodes()),
         }

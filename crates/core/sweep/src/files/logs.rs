@@ -51,6 +51,6 @@ fn names(directory: &Path) -> Vec<String> {
 
 /// The paths of all logs that a variant may write, relative to the directory of its result.
 pub(crate) fn possible_paths(variant: &Variant) -> Vec<String> {
-    let nodes = if variant.has_programs() { variant.scenario.total_nodes() } else { 0 };
+    let nodes = if variant.has_programs() { variant.case.total_nodes() } else { 0 };
     (0..nodes).map(|node| format!("{LOGS}/{}/{}", variant.name, log_name(&host_name(node)))).collect()
 }

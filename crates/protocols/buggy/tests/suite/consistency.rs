@@ -11,6 +11,7 @@ fn runs(bug: Bug, settings: &[&str]) -> [Run; 3] {
     [1, 2, 3].map(|seed| {
         let registry = Registry::new([rumormill_buggy::all()]);
         let mut builder = registry.builder();
+        builder.set("on=sim").expect("a backend");
         builder.apply_preset("idle").expect("a preset");
         let baseline = [
             "protocol=heartbeats",

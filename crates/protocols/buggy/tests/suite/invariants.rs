@@ -8,6 +8,7 @@ use rumormill_results::{Anomaly, AnomalyKind, Run, metric};
 fn run(bug: Bug, faults: &str) -> Run {
     let registry = Registry::new([rumormill_buggy::all()]);
     let mut builder = registry.builder();
+    builder.set("on=sim").expect("a backend");
     builder.apply_preset("idle").expect("a preset");
     let settings = [
         "protocol=heartbeats",

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use rumormill_protocol::{
-    KeyExpiry, NodeId, ProtocolCapabilities, Settings,
+    KeyExpiry, NodeId, Settings, Subject,
     settings::{Integer, Interval, Number},
 };
 use schemars::JsonSchema;
@@ -51,12 +51,12 @@ impl Settings for CassandraSettings {
         }
     }
 
-    fn capabilities(&self) -> ProtocolCapabilities {
-        ProtocolCapabilities {
+    fn subject(&self) -> Subject {
+        Subject {
             period: GOSSIP_INTERVAL,
             gossip_interval: GOSSIP_INTERVAL,
             detector_warm_up: GOSSIP_INTERVAL * WARM_UP_ROUNDS,
-            gossips_with_seeds: true,
+            uses_seeds: true,
             // A node begins with only its built-in states, and a restart replaces all its states.
             writes_are_events: true,
             may_lose_writes: true,
@@ -66,7 +66,7 @@ impl Settings for CassandraSettings {
                 "The Cassandra model omits queries, hints, streaming and the pauses they cause. \
                  Byte counts apply to version 5.0 without TLS.",
             ),
-            ..ProtocolCapabilities::default()
+            ..Subject::default()
         }
     }
 }

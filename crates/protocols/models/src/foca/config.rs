@@ -7,7 +7,7 @@ use std::{
 
 use foca::{Config, PeriodicParams};
 use rumormill_protocol::{
-    Error, Preset, ProtocolCapabilities, Settings, SuspicionTimeout, choices,
+    Error, Preset, Settings, Subject, SuspicionTimeout, choices,
     settings::{Integer, Interval, Number},
 };
 use schemars::JsonSchema;
@@ -122,8 +122,8 @@ impl Settings for FocaSettings {
         Err(Error::conflict("node.probe_rtt", problem, "lower `node.probe_rtt` or raise `node.probe_period`"))
     }
 
-    fn capabilities(&self) -> ProtocolCapabilities {
-        ProtocolCapabilities {
+    fn subject(&self) -> Subject {
+        Subject {
             period: self.probe_period,
             probe_timeout: Some(self.probe_rtt),
             gossip_interval: self.gossip_frequency,
@@ -134,7 +134,7 @@ impl Settings for FocaSettings {
             writes_are_events: true,
             write_bytes_max: Some(WRITE_BYTES_MAX - KEY_BYTES),
             may_lose_writes: true,
-            ..ProtocolCapabilities::default()
+            ..Subject::default()
         }
     }
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use rumormill_protocol::{
-    Error, NodeId, Preset, ProtocolCapabilities, Settings, SuspicionTimeout, choices,
+    Error, Features, NodeId, Preset, Settings, Subject, SuspicionTimeout, choices,
     settings::{As, DAY, Integer, Interval, Span, cluster_wide},
 };
 use schemars::JsonSchema;
@@ -234,14 +234,14 @@ impl Settings for MemberlistSettings {
         names::check(self.name)
     }
 
-    fn capabilities(&self) -> ProtocolCapabilities {
+    fn subject(&self) -> Subject {
         let (write_bytes_max, write_limit_reason) = if self.serf {
             (serf::WRITE_BYTES_MAX, " in a 512-byte user event")
         } else {
             (user_message::write_bytes_max(self), " in a 1400-byte UDP packet")
         };
         let model_of = if self.serf { "memberlist 0.2.2 with Serf 0.9.4" } else { "memberlist 0.2.2" };
-        ProtocolCapabilities {
+        Subject {
             period: self.probe_interval,
             probe_timeout: Some(self.probe_timeout),
             gossip_interval: self.gossip_interval,
@@ -253,9 +253,21 @@ impl Settings for MemberlistSettings {
             leave_time: super::leave::max_duration(self.serf),
             write_bytes_max: Some(write_bytes_max),
             write_limit_reason,
-            handles_address_changes: true,
+            supports: Features::default() | Features::ADDRESS_CHANGES,
+            uses_seeds: !self.rejoin_interval.is_zero(),
+            warning: (self.probe_timeout > self.probe_interval).then(|| {
+                format!(
+                    "`node.probe_timeout` ({:?}) exceeds \
+                                                                     `node.probe_interval` ({:?}), which \
+                                                                     leaves no time for indirect probes, so \
+                                                                     one lost packet can cause a suspicion. \
+                                                                     Lower the timeout or raise the \
+                                                                     interval.",
+                    self.probe_timeout, self.probe_interval
+                )
+            }),
             model_of: Some(model_of),
-            ..ProtocolCapabilities::default()
+            ..Subject::default()
         }
     }
 }

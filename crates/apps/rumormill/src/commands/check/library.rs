@@ -1,9 +1,11 @@
 //! `check --library`: a conformance test for adapters, the subprocesses that connect third-party gossip
 //! libraries to the simulator.
 
+use rumormill_external::LIBRARY;
 use rumormill_harness::{Registry, Variant};
-use rumormill_protocol::{Error, LIBRARY, units};
+use rumormill_protocol::{Error, units};
 use rumormill_results::{AnomalyKind, Problem, Run, metric};
+use rumormill_scenario::key;
 use serde::Serialize;
 use serde_json::json;
 
@@ -67,7 +69,7 @@ pub(super) fn check(command: &str, json: bool, registry: &Registry) -> Result<u8
     let second = simulate(&variant, registry, &mut monitor)?;
 
     let mut steps = steps(command, &first, &second);
-    let keeps_state = variant.scenario.node.is_external_store();
+    let keeps_state = variant.case.subject().is_external_store();
     if keeps_state {
         let code = Problem::IncompleteState { spread: 0, total: 0 }.code();
         let has_state = first.verdict.warnings.iter().all(|warning| warning.code != code)
@@ -96,7 +98,7 @@ pub(super) fn check(command: &str, json: bool, registry: &Registry) -> Result<u8
 
 fn build_variant(settings: &[&str], registry: &Registry) -> Result<Variant, Error> {
     let mut builder = registry.builder();
-    builder.set(&format!("protocol={LIBRARY}"))?;
+    builder.assign(key::PROTOCOL, LIBRARY.to_owned())?;
     for setting in CLUSTER.iter().chain(settings) {
         builder.set(setting)?;
     }

@@ -6,7 +6,7 @@ use std::ops::Range;
 
 use rumormill_protocol::Time;
 use rumormill_results::Problem;
-use rumormill_scenario::{Scenario, Values};
+use rumormill_scenario::{Case, Values};
 
 use crate::{collector::End, truth::WriteCoverage};
 
@@ -65,16 +65,16 @@ impl Edges {
 
     /// The warning for a phase in which the cluster sent `wire_bytes`, if its ends differ too much.
     pub(super) fn problem(&self, end: &End<'_>, wire_bytes: f64) -> Option<Problem> {
-        let scenario = end.scenario;
+        let case = end.case;
         let mut growth = self.delayed[1] - self.delayed[0];
         // A write that the protocol has given up on costs nothing more.
-        if !scenario.node.capabilities.may_lose_writes {
+        if !case.subject().may_lose_writes {
             growth += self.missing[1] - self.missing[0];
         }
 
-        let is_incompressible = scenario.workload.values == Values::Random && scenario.workload.change == 1.0;
+        let is_incompressible = case.workload.values == Values::Random && case.workload.change == 1.0;
         let is_impossible = is_incompressible && wire_bytes < (1.0 - IMBALANCE_MAX) * self.due;
-        let is_chance = has_constant_rate(scenario) && growth.abs() <= DEVIATIONS_MAX * self.variance.sqrt();
+        let is_chance = has_constant_rate(case) && growth.abs() <= DEVIATIONS_MAX * self.variance.sqrt();
         if growth.abs() <= IMBALANCE_MAX * self.due || is_chance && !is_impossible {
             return None;
         }
@@ -93,7 +93,7 @@ impl Edges {
     }
 }
 
-fn has_constant_rate(scenario: &Scenario) -> bool {
-    let is_scheduled = !scenario.stages.is_empty() || !scenario.writes.is_empty();
-    !is_scheduled && scenario.traced_workload().is_none() && !scenario.phases.warm_up.is_zero()
+fn has_constant_rate(case: &Case) -> bool {
+    let is_scheduled = !case.stages.is_empty() || !case.writes.is_empty();
+    !is_scheduled && case.traced_workload().is_none() && !case.phases.warm_up.is_zero()
 }

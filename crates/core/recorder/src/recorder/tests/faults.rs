@@ -62,7 +62,7 @@ fn recurring(fault: &str) -> Recorder {
     let mut builder = builder();
     builder.set("cluster.nodes=3").expect("a valid setting");
     builder.set(&format!("fault=[{fault}]")).expect("a valid fault");
-    let faults = builder.finish().expect("a valid scenario").plan.faults;
+    let faults = builder.finish().expect("a valid scenario").plan().faults.clone();
     let mut recorder = cluster(3, 0, faults);
     recorder.begin_fault(0, ms(1_000));
     recorder

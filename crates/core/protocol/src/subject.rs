@@ -1,0 +1,223 @@
+//! Describes the code under test: a protocol, a library or a program.
+
+use std::{fmt::Debug, sync::Arc, time::Duration};
+
+use bitflags::bitflags;
+
+use crate::{KeyExpiry, Transport};
+
+/// Everything that the harness knows about the code under test, with its settings applied.
+#[derive(Clone, Debug, Default)]
+pub struct Subject {
+    /// Its name in results. Registering a protocol fills this in.
+    pub name: String,
+    /// How its nodes run.
+    pub kind: SubjectKind,
+    /// Registering a protocol fills this in from [`Protocol::TRANSPORT`](crate::Protocol::TRANSPORT).
+    pub transport: Option<Transport>,
+    /// What a scenario may ask of its nodes.
+    pub supports: Features,
+    /// What its nodes report. A result omits the metrics that need anything else.
+    pub reports: Observations,
+
+    /// The protocol period: the interval between probes or heartbeats, or the gossip interval if there is no
+    /// failure detector.
+    pub period: Duration,
+    /// The direct probe timeout, if the protocol uses probes.
+    pub probe_timeout: Option<Duration>,
+    /// The interval between gossip rounds.
+    pub gossip_interval: Duration,
+    /// The number of peers in each round that spreads writes, if the protocol has such rounds.
+    pub fanout: Option<usize>,
+    /// How long a suspected node has to answer, if the protocol has a fixed timeout.
+    pub suspicion_timeout: Option<SuspicionTimeout>,
+    /// The sync strategy, if the protocol offers a choice.
+    pub sync: Option<SyncStrategyInfo>,
+    /// The interval of full-state transfers, if nodes add those to their sync strategy.
+    pub full_sync_interval: Option<Duration>,
+    /// How long all periodic traffic takes to start. No warm-up is shorter.
+    pub idle_warm_up: Option<Arc<dyn WarmUp>>,
+    /// How long traffic takes to level off after the first write. This only extends a default warm-up.
+    pub write_warm_up: Option<Arc<dyn WarmUp>>,
+    /// How long a vote for a leader remains valid, if the protocol has elections.
+    pub election_lease: Option<Duration>,
+    /// How long an adaptive failure detector needs to learn typical arrival intervals, or zero with fixed
+    /// timeouts. After a warm boot it must start out trained (see
+    /// [`WarmBoot::is_long_running`](crate::WarmBoot::is_long_running)).
+    pub detector_warm_up: Duration,
+    /// Whether `detector_warm_up` is a guess, because a program's recipe doesn't set `fixed_detector`.
+    pub detector_warm_up_is_assumed: bool,
+
+    /// Whether nodes have a partial view, as in HyParView, and so have joined once they know one member.
+    pub has_partial_view: bool,
+    /// Whether members keep contacting the seed nodes after joining.
+    pub uses_seeds: bool,
+    /// Whether every [`Delta`](crate::MessageCategory::Delta) message carries exactly one write, which lets
+    /// results report copies per write.
+    pub sends_single_writes: bool,
+    /// Whether writes are transient events rather than stored state. If so, the cluster starts without data.
+    pub writes_are_events: bool,
+    /// Whether a warm boot gives writers the versions they would have reached after `cluster.age`. Identical
+    /// versions would compress unrealistically well.
+    pub preloads_write_history: bool,
+    /// Whether messages are compressed with zstd, with the savings reflected in their
+    /// [`MessageSizes`](crate::MessageSizes).
+    pub uses_zstd: bool,
+    /// Whether nodes need a [`ClusterShape::dictionary`](crate::ClusterShape::dictionary).
+    pub uses_dictionary: bool,
+    /// Whether nodes in one process share the memory for identical state.
+    pub shares_state_memory: bool,
+    /// Maximum value length in bytes, or `None` for [`MAX_VALUE_BYTES`](crate::MAX_VALUE_BYTES).
+    pub write_bytes_max: Option<usize>,
+    /// The reason for `write_bytes_max`, such as `in a user event of 512 bytes`. It follows the limit in
+    /// error messages and may be empty.
+    pub write_limit_reason: &'static str,
+    /// Whether a node that misses a write might never receive it. True unless the protocol is known to have
+    /// anti-entropy.
+    pub may_lose_writes: bool,
+    /// When nodes drop keys by design. The final consistency check ignores those keys.
+    pub key_expiry: KeyExpiry,
+    /// The longest a graceful leave can take, from [`Command::Leave`](crate::Command::Leave) to the last
+    /// message. The node is stopped 5 s after that.
+    pub leave_time: Duration,
+
+    /// The name and version of the implementation that this protocol models, if any.
+    pub model_of: Option<&'static str>,
+    /// A notice, printed with every result, about what the model or the measurement omits.
+    pub limitations: Option<&'static str>,
+    /// A warning about settings that are valid but probably unintended.
+    pub warning: Option<String>,
+}
+
+impl Subject {
+    /// The [`leave_time`](Self::leave_time) assumed for external programs and libraries. Serf needs up to 11
+    /// s.
+    pub const ASSUMED_LEAVE_TIME: Duration = Duration::from_secs(15);
+
+    /// Whether the nodes are a library or a program.
+    pub fn is_external(&self) -> bool {
+        self.kind != SubjectKind::Linked
+    }
+
+    /// Whether the nodes keep state, but can only be given it through writes.
+    pub fn is_external_store(&self) -> bool {
+        self.is_external() && !self.writes_are_events
+    }
+}
+
+/// How the nodes of a [`Subject`] run.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum SubjectKind {
+    /// They are compiled into rumormill.
+    #[default]
+    Linked,
+    /// They share another process, in virtual time.
+    Library,
+    /// Each is an unmodified program, launched from a recipe.
+    Program,
+}
+
+bitflags! {
+    /// What a scenario may ask of nodes. The default has everything but the last three.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub struct Features: u16 {
+        /// Writing their own keys.
+        const WRITES = 1;
+        /// Writing keys that other nodes write too.
+        const SHARED_KEYS = 1 << 1;
+        /// Joining during the run.
+        const JOINS = 1 << 2;
+        /// Leaving gracefully.
+        const LEAVES = 1 << 3;
+        /// Crashing for good.
+        const CRASHES = 1 << 4;
+        /// Running on a wrong clock.
+        const CLOCK_FAULTS = 1 << 5;
+        /// Blocking while their timers go on.
+        const BLOCK_FAULTS = 1 << 6;
+        /// Deleting keys.
+        const DELETES = 1 << 7;
+        /// Proposing values for consensus.
+        const PROPOSALS = 1 << 8;
+        /// Finding a restarted node at its new address. QUIC does this for every protocol.
+        const ADDRESS_CHANGES = 1 << 9;
+    }
+
+    /// What nodes report. The default has everything but the last two.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub struct Observations: u16 {
+        /// Writes and their deliveries.
+        const WRITES = 1;
+        /// When a new or returning node has all writes.
+        const CATCH_UP = 1 << 1;
+        /// Members that a node suspects.
+        const SUSPICIONS = 1 << 2;
+        /// Members that a node declares dead.
+        const DEATHS = 1 << 3;
+        /// Members that join and leave.
+        const CHURN = 1 << 4;
+        /// The status of every member, on request.
+        const VIEWS = 1 << 5;
+        /// All that nodes without a failure detector lack.
+        const FAILURE_DETECTION =
+            Self::SUSPICIONS.bits() | Self::DEATHS.bits() | Self::CHURN.bits() | Self::VIEWS.bits();
+        /// The number and size of messages, as opposed to packets.
+        const MESSAGES = 1 << 6;
+        /// The category of every message, and the messages that a node drops.
+        const MESSAGE_DETAILS = 1 << 7;
+        /// The same events for the same seed.
+        const REPEATABILITY = 1 << 8;
+        /// Writes that disappear ([`Event::WriteLost`](crate::Event::WriteLost)).
+        const LOST_WRITES = 1 << 9;
+        /// Wrong values ([`Event::Corrupted`](crate::Event::Corrupted)).
+        const CHECKSUMS = 1 << 10;
+    }
+}
+
+impl Default for Features {
+    fn default() -> Self {
+        Self::all() - Self::DELETES - Self::PROPOSALS - Self::ADDRESS_CHANGES
+    }
+}
+
+impl Default for Observations {
+    fn default() -> Self {
+        Self::all() - Self::LOST_WRITES - Self::CHECKSUMS
+    }
+}
+
+/// Estimates how long traffic takes to reach a steady state.
+pub trait WarmUp: Debug + Send + Sync {
+    /// The time for this cluster size and cluster-wide write rate.
+    fn warm_up(&self, nodes: usize, writes_per_second: f64) -> Duration;
+}
+
+/// The sync strategy that a protocol is configured with.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct SyncStrategyInfo {
+    /// Its name, which labels rows and histogram files.
+    pub strategy: &'static str,
+    /// A one-sentence summary of what nodes send.
+    pub description: &'static str,
+    /// The interval between rounds, or `None` if writes are pushed as they happen.
+    pub interval: Option<Duration>,
+}
+
+/// The shortest time from suspecting a member to declaring it dead.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SuspicionTimeout {
+    /// The same at any cluster size.
+    Fixed(Duration),
+    /// This time multiplied by max(1, log10 n), as in memberlist.
+    Logarithmic(Duration),
+}
+
+impl SuspicionTimeout {
+    /// The timeout in a cluster of this size.
+    pub fn for_nodes(self, nodes: usize) -> Duration {
+        match self {
+            Self::Fixed(timeout) => timeout,
+            Self::Logarithmic(base) => base.mul_f64((nodes as f64).log10().max(1.0)),
+        }
+    }
+}
