@@ -3,9 +3,9 @@
 use std::ops::Add;
 
 use rumormill_results::{
-    Bottleneck, Check, LimitCause, LoadResult, LoadStep, Metric, MetricGroup, Problem, Status, StepPurpose,
-    Summary, SummaryKind, Threshold, ThresholdResult, Value, Verdict, VerdictStatus, format::distinct,
-    is_sync_behind, merge_warnings, metric,
+    Bottleneck, Check, LimitCause, LoadResult, LoadStep, Metric, MetricGroup, Status, StepPurpose, Summary,
+    SummaryKind, Threshold, ThresholdResult, Value, Verdict, VerdictStatus, code, format::distinct,
+    merge_warnings, metric,
 };
 
 use crate::variant_test::VariantTest;
@@ -73,7 +73,8 @@ fn outcome(
     let mut is_intact = true;
     for &index in reported.iter().rev() {
         let row = &summary.rows[index];
-        is_intact &= !row.metrics.has_lost_data() && !row.warnings.iter().any(|code| is_sync_behind(code));
+        is_intact &=
+            !row.metrics.has_lost_data() && !row.warnings.iter().any(|code| code == code::SYNC_BEHIND);
 
         // An invalid step is reported only if no rate passed, in which case the test has no valid result.
         let run = &summary.runs[index];
@@ -84,7 +85,7 @@ fn outcome(
     // Divergence is a bug at any rate.
     let runs = summary.runs.iter().zip(steps).filter(|(_, step)| step.test == test_index);
     let mut warnings = runs.flat_map(|(run, _)| &run.warnings);
-    let diverged = warnings.find(|warning| warning.code == Problem::Diverged { nodes: 0 }.code());
+    let diverged = warnings.find(|warning| warning.code == code::DIVERGED);
     verdict.merge(Verdict { warnings: Vec::from_iter(diverged.cloned()), ..Verdict::default() });
 
     // Overload excuses errors, but only in a step that failed.

@@ -3,8 +3,8 @@
 use rumormill_harness::{Registry, Variant};
 use rumormill_protocol::Error;
 use rumormill_results::{
-    LimitCause, LoadStep, MetricGroup, Point, Problem, Recording, Run, StepPurpose, Threshold, Verdict,
-    metric,
+    LimitCause, LoadStep, MetricGroup, Point, Problem, Recording, Run, Severity::Warning, StepPurpose,
+    Threshold, Verdict, metric,
 };
 use rumormill_scenario::{Mode, Setting};
 
@@ -229,12 +229,15 @@ impl<'a> VariantTest<'a> {
             return verdict.clone();
         }
 
-        let ending = if self.has_failed { Problem::RunFailed } else { Problem::Interrupted };
+        let ending = if self.has_failed { Problem::run_failed() } else { Problem::interrupted() };
         let steps = self.disturbances.len();
-        let disturbed = self.disturbances.last().map(|reason| Problem::DisturbedSteps {
-            steps: steps as u64,
-            repeated: steps.min(RETRIES_MAX) as u64,
-            reason: reason.clone(),
+        let disturbed = self.disturbances.last().map(|reason| {
+            let repeated = steps.min(RETRIES_MAX);
+            let text = format!(
+                "The machine affected {steps} of the failed steps ({repeated} retried). {reason} Stop \
+                 other programs and rerun."
+            );
+            Problem::new(Warning, "background-load", text)
         });
         [self.next_trial().map(|_| ending), disturbed].into_iter().flatten().collect()
     }

@@ -5,7 +5,7 @@ use std::path::Path;
 use rumormill_harness::{Progress, Registry, Variant, comparison};
 use rumormill_protocol::Error;
 use rumormill_report::{Detail, HTML, Layout, export, html};
-use rumormill_results::{MetricGroup, Problem, RatioVariants, Summary, SummaryKind, Threshold};
+use rumormill_results::{MetricGroup, Problem, RatioVariants, Summary, SummaryKind, Threshold, code};
 use rumormill_scenario::{Case, Clock, Phases, ScenarioBuilder};
 use rumormill_sweep::{Destination, Outcome, Plan, counted};
 
@@ -147,7 +147,7 @@ pub(crate) fn hints(summary: &Summary, directory: &Path, requested: &Path) -> Ve
 /// How to finish an interrupted result. The warning itself can't say, because `load` shares it and has no
 /// `--resume`.
 fn resume_hint(summary: &Summary, directory: &Path) -> Option<String> {
-    let is_interrupted = summary.warnings.iter().any(|warning| warning.code == Problem::Interrupted.code());
+    let is_interrupted = summary.warnings.iter().any(|warning| warning.code == code::INTERRUPTED);
     (is_interrupted && summary.kind == SummaryKind::Runs).then(|| {
         format!("to skip finished runs, repeat run or compare with --resume --out {}", directory.display())
     })

@@ -6,10 +6,10 @@ use std::{fmt, sync::Arc, time::Duration};
 
 use rumormill_harness::{
     Backend, IN_PROGRESS_LOGS_DIR, Progress, ResourceNeeds, Resources, Variant, network,
-    raise_descriptor_limit,
+    raise_descriptor_limit, unsupported,
 };
 use rumormill_protocol::{Error, IpVersion, settings::SYNC};
-use rumormill_results::{Problem, Run};
+use rumormill_results::{Problem, Run, Severity::Warning, problem_if};
 use rumormill_scenario::{Boot, Case, TraceValue, Values};
 use tracing::info;
 
@@ -74,34 +74,44 @@ impl Backend for ProgramsBackend {
         })?;
 
         let mut run = variant.drive(cluster, progress)?;
-        self.annotate(case, &mut run);
+        run.verdict.extend(self.problems(case).into_iter().flatten());
         run.conditions.program = version.map(|version| format!("{} {version}", variant.case.subject().name));
         run.details.congestion_control = Some(congestion_control.to_owned());
 
         // An unexpected exit invalidates the run, even if a fault restarted the node later.
-        for problem in unexpected_exits.problems() {
-            run.verdict.add(problem);
-        }
+        run.verdict.extend(unexpected_exits.problems());
         Ok(run)
     }
 }
 
 impl ProgramsBackend {
-    /// Adds the warnings about the recipe to a result.
-    fn annotate(&self, case: &Case, measured: &mut Run) {
-        let features = missing_features(case);
-        if !features.is_empty() {
-            measured.verdict.add(Problem::Unsupported { features });
-        }
-        if self.replaces_values {
-            measured.verdict.add(Problem::ReplacedValues);
-        }
-        if self.recipe.steady_after.is_none() {
-            measured.verdict.add(Problem::RecipeWithoutSteadyAfter);
-        }
-        if !self.recipe.changes.is_empty() {
-            measured.verdict.add(Problem::RecipeChangesDefaults { changes: self.recipe.changes.clone() });
-        }
+    /// The warnings about the recipe.
+    fn problems(&self, case: &Case) -> [Option<Problem>; 4] {
+        [
+            unsupported(&missing_features(case)),
+            problem_if!(
+                self.replaces_values,
+                Warning,
+                "replaced-values",
+                "These nodes can't store the configured values, so each byte was replaced with a letter or \
+                 digit. Such text has 25% less entropy than random bytes. Use --values json or a text file."
+            ),
+            problem_if!(
+                self.recipe.steady_after.is_none(),
+                Warning,
+                "recipe-without-steady-after",
+                "The recipe doesn't set steady_after, so this run may have missed infrequent traffic such \
+                 as a full sync every few minutes. Set steady_after to the time it takes for all of a \
+                 node's periodic traffic to start."
+            ),
+            problem_if!(
+                !self.recipe.changes.is_empty(),
+                Warning,
+                "recipe-changes-defaults",
+                "The recipe overrides this program's defaults: {}.",
+                self.recipe.changes.join("; ")
+            ),
+        ]
     }
 }
 

@@ -22,7 +22,7 @@ use rumormill_harness::{
     StallMonitor, TimedEvent, processes_in,
 };
 use rumormill_protocol::{Command, Error, NodeId, Status, Time};
-use rumormill_results::{Histogram, MachineUsage, Problem};
+use rumormill_results::{Histogram, MachineUsage, Problem, Severity::Invalid};
 use tracing::{debug, info};
 
 use crate::{
@@ -327,9 +327,14 @@ impl ProgramCluster {
 
             let name = &self.context.hosts[node.id.index()].name;
             let log = tail(&self.context.reader.file(name));
-            let problem = Problem::ProgramEnded { node: name.clone(), exit: describe_exit(status), log };
+            let exit = describe_exit(status);
+            let text = format!(
+                "{name} exited unexpectedly ({exit}). Check the node logs for the cause, then rerun. Its \
+                 log ends with:\n{log}"
+            );
+            let problem = Problem::new(Invalid, "node-exited", text);
             if !self.has_booted {
-                return Err(Error::failed(problem.to_string()));
+                return Err(Error::failed(problem.text));
             }
             self.unexpected_exits.add(problem);
         }

@@ -19,9 +19,7 @@ impl Pattern {
         let filled = text.fill(&[("name", &escape(name)), ("ip", &escape(ip))]);
         match Regex::new(&filled) {
             Ok(regex) => Ok(Self { text, regex }),
-            Err(error) => {
-                return Err(Error::input(format!("invalid regular expression `{filled}`: {error}")));
-            }
+            Err(error) => Err(Error::input(format!("invalid regular expression `{filled}`: {error}"))),
         }
     }
 

@@ -49,10 +49,8 @@ impl Template {
     /// Returns an error if the text has an unknown placeholder other than a setting.
     pub(crate) fn check(&self, known: &[&str]) -> Result<(), Error> {
         match self.names().find(|name| !known.contains(name) && !name.starts_with("node.")) {
-            Some(name) => {
-                return Err(Error::input(format!("unknown placeholder `{{{name}}}`"))
-                    .hint(format!("expected one of {{{}}}", known.join("}, {"))));
-            }
+            Some(name) => Err(Error::input(format!("unknown placeholder `{{{name}}}`"))
+                .hint(format!("expected one of {{{}}}", known.join("}, {")))),
             None => Ok(()),
         }
     }

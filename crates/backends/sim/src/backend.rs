@@ -12,8 +12,8 @@ use rumormill_harness::{
 };
 use rumormill_net::{QuicTemplate, tls::null, transport};
 use rumormill_protocol::{Error, IpVersion, MakeNode, NodeId, PoolConfig, Transport};
-use rumormill_results::{Problem, Run};
-use rumormill_scenario::{Case, Mode};
+use rumormill_results::{Run, Severity::Warning, problem_if};
+use rumormill_scenario::{AUTO_QUIC_NODES_MAX, Case, Mode};
 
 use crate::{Template, Threads, address, cluster, quic_cluster};
 
@@ -81,9 +81,14 @@ impl Backend for Sim {
         let cluster = self.cluster(case, links, factory.nodes(case));
         let mut measured = variant.drive(cluster, progress)?;
 
-        if case.mode() == Mode::Messages && case.needs_quic_fidelity() {
-            measured.verdict.add(Problem::NoCongestionControl);
-        }
+        measured.verdict.extend(problem_if!(
+            case.mode() == Mode::Messages && case.needs_quic_fidelity(),
+            Warning,
+            "no-congestion-control",
+            "Message fidelity has no congestion control, so real nodes may be much slower in this \
+             scenario. Use --fidelity quic, which takes longer. It is chosen automatically for up to \
+             {AUTO_QUIC_NODES_MAX} nodes."
+        ));
         Ok(measured)
     }
 }

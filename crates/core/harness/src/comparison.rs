@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use rumormill_protocol::{Error, units};
-use rumormill_results::{Problem, format::distinct};
+use rumormill_results::{Severity::Warning, format::distinct, problem_if};
 use rumormill_scenario::Mode;
 
 use crate::{Progress, Variant, busy_fraction, workload::dictionary};
@@ -37,15 +37,21 @@ pub fn add_unused_warnings(variants: &mut [Variant], unused: &[Vec<String>]) {
             let mut all = variants.iter().zip(unused);
             all.all(|(other, keys)| keys.contains(key) || !variants[index].point.agrees_with(&other.point))
         });
-        if !settings.is_empty() {
-            variants[index].warnings.push(Problem::SettingsWithoutEffect { settings });
-        }
+        let (have, them) = if settings.len() == 1 { ("has", "it") } else { ("have", "them") };
+        variants[index].warnings.extend(problem_if!(
+            !settings.is_empty(),
+            Warning,
+            "settings-without-effect",
+            "{} {have} no effect in this run. Remove {them}, or choose a strategy, protocol or backend \
+             that uses {them}.",
+            settings.join(" and ")
+        ));
     }
 }
 
 /// The distinct problems that are known in advance.
 pub fn warnings(variants: &[Variant]) -> BTreeSet<String> {
-    let problems = variants.iter().flat_map(|variant| &variant.warnings).map(Problem::to_string);
+    let problems = variants.iter().flat_map(|variant| &variant.warnings).map(|problem| problem.text.clone());
     problems.chain(variants.iter().filter_map(quadratic_cost)).collect()
 }
 

@@ -97,7 +97,7 @@ impl<'a> Dispatcher<'a> {
     pub(crate) fn new(case: &'a Case, contacts: Vec<Contact>, start: Time, recorder: &Recorder<'_>) -> Self {
         Self {
             case,
-            schedule: Some(Schedule::new(case, &case.plan(), start)),
+            schedule: Some(Schedule::new(case, case.plan(), start)),
             exits: exits(case, start),
             up: contacts.iter().map(|contact| contact.id).filter(|&node| recorder.is_up(node)).collect(),
             faults: FaultInjector::new(case, contacts),

@@ -62,5 +62,6 @@ pub use rumormill_net::{
 };
 pub use rumormill_recorder::{
     CounterSnapshot, DeliveryBatch, INITIAL_WRITE, InterfaceCounter, ProgressSample, Stall, TimedEvent,
+    unsupported,
 };
 pub use rumormill_results::Phase;

@@ -8,9 +8,9 @@ use std::{
     time::Duration,
 };
 
-use rumormill_protocol::{Command, Dot, Entry, Event, Key, NodeId};
+use rumormill_protocol::{Command, Dot, Entry, Event, Key, NodeId, units};
 use rumormill_recorder::INITIAL_WRITE;
-use rumormill_results::Problem;
+use rumormill_results::{Problem, Severity::Invalid, code};
 use rumormill_scenario::Case;
 
 use crate::{
@@ -67,7 +67,13 @@ pub(crate) fn preload(
         let arrived = wave.count_spread(case.cluster.nodes);
         spread += arrived as u64;
         if arrived < count {
-            return Ok(Some(Problem::IncompleteState { spread, total }));
+            let [spread, total] = [spread, total].map(units::count);
+            let text = format!(
+                "Only {spread} of {total} initial values reached all nodes before deliveries stopped. \
+                 Check that the nodes report every value and can sync this much state, or lower \
+                 --state-size."
+            );
+            return Ok(Some(Problem::new(Invalid, code::INCOMPLETE_STATE, text)));
         }
     }
     Ok(None)

@@ -271,7 +271,7 @@ mod tests {
             let start = Time::ZERO + scenario.phases.warm_up + Duration::from_secs(5);
             let mut early = BTreeSet::new();
             let mut late = BTreeSet::new();
-            for (at, step) in steps_of(&scenario, &scenario.plan(), Time::ZERO) {
+            for (at, step) in steps_of(&scenario, scenario.plan(), Time::ZERO) {
                 if let ScheduledStep::Write { writer, .. } = step {
                     let seen = if at < start { &mut early } else { &mut late };
                     seen.insert(writer);
@@ -297,7 +297,7 @@ mod tests {
                 })
                 .expect("valid settings");
 
-            let all = steps_of(&scenario, &scenario.plan(), Time::ZERO);
+            let all = steps_of(&scenario, scenario.plan(), Time::ZERO);
             let fixed = Time::ZERO + Duration::from_secs(35);
             let index = all.iter().position(|(at, _)| *at == fixed).expect("the writes come at their time");
             assert_eq!(all[..index], baseline[..index]);
@@ -369,7 +369,7 @@ mod tests {
     #[test]
     fn steps_are_not_popped_before_they_are_due() {
         let scenario = scenario();
-        let mut schedule = Schedule::new(&scenario, &scenario.plan(), Time::ZERO);
+        let mut schedule = Schedule::new(&scenario, scenario.plan(), Time::ZERO);
         let mut values = WrittenValues::new(&scenario);
         let first = schedule.next_at().expect("there are writes");
         assert_eq!(schedule.pop(Time(first.0 - 1), &mut values), None);

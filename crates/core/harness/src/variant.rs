@@ -2,8 +2,9 @@
 
 use std::{slice, sync::Arc, time::Duration};
 
+use humantime::format_duration;
 use rumormill_protocol::{Error, Observations};
-use rumormill_results::{Environment, Labels, Point, Problem, Run};
+use rumormill_results::{Environment, Labels, Point, Problem, Run, Severity::Warning, problem_if};
 use rumormill_scenario::{Case, Mode, Phases, changed_settings, unused_keys};
 
 use crate::{
@@ -169,9 +170,7 @@ impl Variant {
 
         let mut booted = BootedCluster::boot(&self.case, cluster, progress)?;
         let mut run = booted.measure(&self.case)?;
-        for problem in self.warnings.iter().cloned().chain(dictionary::problem(&self.case)) {
-            run.verdict.add(problem);
-        }
+        run.verdict.extend(self.warnings.iter().cloned().chain(dictionary::problem(&self.case)));
         booted.measure_crashes(&self.case, &mut run)?;
 
         run.labels = Labels {
@@ -191,10 +190,24 @@ impl Variant {
 fn short_warm_up(case: &Case) -> Option<Problem> {
     let warm_up = case.phases.warm_up;
     let needed = case.time_until_steady();
-    (Phases::AUTO_WARM_UP_MAX..needed).contains(&warm_up).then_some(Problem::ShortWarmUp { warm_up, needed })
+    problem_if!(
+        (Phases::AUTO_WARM_UP_MAX..needed).contains(&warm_up),
+        Warning,
+        "short-warm-up",
+        "The warm-up was {}, but write traffic takes {} to reach a steady state, so the metrics may be too \
+         low. Increase phases.warm_up accordingly.",
+        format_duration(warm_up),
+        format_duration(needed)
+    )
 }
 
 fn rare_full_syncs(case: &Case) -> Option<Problem> {
     let interval = case.subjects().filter_map(|subject| subject.full_sync_interval).max()?;
-    (case.phases.measure < interval).then_some(Problem::RareFullSyncs { interval })
+    problem_if!(
+        case.phases.measure < interval,
+        Warning,
+        "unsteady-traffic",
+        "Only some nodes start a full sync during the measured phase, so its cost depends on the seed. \
+         Increase phases.measure to node.full_sync_interval ({interval:?})."
+    )
 }

@@ -1,8 +1,8 @@
 //! What the harness and the backends pass to the recorder.
 
-mod boot;
 mod delivery_batch;
 mod event;
+mod outcome;
 mod snapshot;
 
-pub use self::{boot::*, delivery_batch::*, event::*, snapshot::*};
+pub use self::{delivery_batch::*, event::*, outcome::*, snapshot::*};

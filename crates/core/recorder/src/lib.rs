@@ -16,7 +16,7 @@ mod validity;
 pub use self::{
     collector::detection::RECOVERY_WAIT_MIN,
     input::*,
-    recorder::{EarlierRuns, Ending, InitialState, RecentWriteStats, Recorder, RunOutcome},
+    recorder::{EarlierRuns, InitialState, RecentWriteStats, Recorder},
     traffic::{
         SNAPSHOT_INTERVALS,
         message_types::{bytes_by_category, wire_bytes_by_category},
@@ -24,5 +24,6 @@ pub use self::{
     validity::{
         BUSY_SATURATED_FRACTION, BUSY_WARNING_FRACTION, DROPS_SATURATED_FRACTION, LAG_SATURATED_US,
         LAG_WARNING_US, MEMORY_STALL_SATURATED_FRACTION, MEMORY_STALL_WARNING_FRACTION, stall::Stall,
+        unsupported,
     },
 };

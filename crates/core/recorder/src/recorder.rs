@@ -9,7 +9,6 @@ mod continuation;
 mod crashes;
 mod events;
 mod eviction;
-mod evidence;
 mod inspection;
 mod recent;
 mod result;
@@ -37,7 +36,6 @@ use crate::{
 
 pub use continuation::EarlierRuns;
 pub use recent::RecentWriteStats;
-pub use result::{Ending, RunOutcome};
 
 /// The state of a cluster when its warm-up begins.
 #[derive(Clone, Debug, Default)]
@@ -412,4 +410,4 @@ impl<'a> Recorder<'a> {
 }
 
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;

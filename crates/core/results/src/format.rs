@@ -77,3 +77,8 @@ pub fn write_rate(per_second: f64) -> String {
 pub fn writes_per_second(per_second: f64) -> String {
     format!("{} {}/s", write_rate(per_second), if per_second == 1.0 { "write" } else { "writes" })
 }
+
+/// A count with its noun, such as `1 packet was` or `1,200 packets were`.
+pub fn pluralize(number: u64, singular: &str, plural: &str) -> String {
+    format!("{} {}", units::count(number), if number == 1 { singular } else { plural })
+}

@@ -56,23 +56,3 @@ pub fn merge_warnings(runs: &[(String, &Verdict)]) -> Vec<Warning> {
     merged.sort_by_key(|warning| !warning.invalidates);
     merged
 }
-
-/// Whether `code` reports latencies that are too short for the hosts' clocks to measure.
-pub(crate) fn is_clock_uncertainty(code: &str) -> bool {
-    code == Problem::ClockUncertainty { uncertainty_us: 0 }.code()
-}
-
-/// Whether `code` reports that the measured phase carried more or fewer deliveries than its writes needed.
-pub(crate) fn is_edge_effect(code: &str) -> bool {
-    ["late-deliveries", "warm-up-deliveries"].contains(&code)
-}
-
-/// Whether `code` reports dead data, which makes some strategies look more expensive than they have to be.
-pub(crate) fn is_dead_data(code: &str) -> bool {
-    code == "dead-data"
-}
-
-/// Whether `code` reports skipped sync rounds, which make a strategy look cheaper than it is.
-pub fn is_sync_behind(code: &str) -> bool {
-    code == Problem::SyncBehind { fraction: 0.0 }.code()
-}

@@ -86,7 +86,7 @@ impl Protocols {
 
     fn unknown_protocol_error(&self, name: &str) -> Error {
         let built_in = self.iter().filter(|protocol| protocol.kind != SubjectKind::Program);
-        let names: Vec<_> = built_in.map(|protocol| protocol.name()).collect();
+        let names: Vec<_> = built_in.map(DeclaredProtocol::name).collect();
         let choices = format!(
             "choose one of {}, or measure real code with `run --program` or `run --library`",
             names.join(", ")

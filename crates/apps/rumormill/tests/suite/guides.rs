@@ -156,3 +156,35 @@ fn assert_has_rows(output: &str, sample: &str) {
 fn regex(pattern: &str) -> Regex {
     Regex::new(pattern).expect("a valid pattern")
 }
+
+/// Finds the codes in the source, where they follow a severity or are constants in `problem.rs`.
+#[test]
+fn the_reference_lists_every_warning_code() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../..");
+    let codes = |pattern: &str, text: &str| -> BTreeSet<String> {
+        Regex::new(pattern)
+            .expect("a valid pattern")
+            .captures_iter(text)
+            .map(|found| found[1].to_owned())
+            .collect()
+    };
+    let read = |path: &Path| fs::read_to_string(root.join(path)).expect("a readable file");
+
+    let mut source = String::new();
+    let mut paths = vec![root.join("crates")];
+    while let Some(path) = paths.pop() {
+        if path.extension().is_some_and(|extension| extension == "rs") {
+            source += &read(&path);
+        } else if !path.ends_with("tests") && !path.ends_with("target") {
+            paths.extend(fs::read_dir(path).into_iter().flatten().flatten().map(|entry| entry.path()));
+        }
+    }
+
+    let mut declared =
+        codes(r#"\b(?:Warning|Stopped|Delayed|Saturated|Invalid|severity),\s+"([a-z0-9-]+)""#, &source);
+    declared
+        .extend(codes(r#"&str = "(.+)""#, &read(Path::new("crates/core/results/src/warning/problem.rs"))));
+    let listed = codes(r"(?m)^\| `(.+?)`", &read(Path::new("docs/reference/verdicts.md")));
+    let differing = &declared ^ &listed;
+    assert!(differing.is_empty(), "update docs/reference/verdicts.md for {differing:?}");
+}

@@ -83,8 +83,8 @@ impl Interface {
         }
 
         let others = if others.is_empty() { "none".to_owned() } else { list(&others) };
-        return Err(Error::failed(format!("`--interface {self}` matches no {ip} address on this host"))
-            .hint(format!("available interfaces: {others}")));
+        Err(Error::failed(format!("`--interface {self}` matches no {ip} address on this host"))
+            .hint(format!("available interfaces: {others}")))
     }
 }
 

@@ -177,7 +177,7 @@ impl RunningAgent {
         } else {
             self.faults_late_us_max = self.faults_late_us_max.max(late_us);
         }
-        Ok(self.cluster.act(node, action)?)
+        self.cluster.act(node, action)
     }
 
     fn respond(&mut self, query: Query) -> Result<QueryResponse, Error> {

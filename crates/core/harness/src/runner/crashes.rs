@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use rumormill_protocol::{Error, MessageCategory, NodeId};
 use rumormill_recorder::Recorder;
-use rumormill_results::{Phase, Problem, Run, metric};
+use rumormill_results::{Phase, Problem, Run, Severity::Invalid, metric};
 use rumormill_scenario::Case;
 
 use super::{BootedCluster, COLLECT_INTERVAL, Runner, ending_of};
@@ -37,7 +37,9 @@ impl BootedCluster<'_> {
         let live_nodes: Vec<_> = nodes.filter(|&node| recorder.is_up(node)).collect();
         let has_recovered = self.has_recovered && run.metrics.count(metric::UNDETECTED) == 0;
         if !has_recovered || live_nodes.len() < 2 {
-            run.verdict.add(Problem::NoCrashRound);
+            let text = "The crash round was skipped because the cluster had not recovered from its faults. \
+                        Let every fault end, increase phases.cool_down, or set phases.crash_round to false.";
+            run.verdict.add(Problem::new(Invalid, "no-crash-round", text));
             return Ok(());
         }
         let victims = case.crash_round_victims(&live_nodes);

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use rumormill_protocol::{NodeId, Time};
-use rumormill_results::Problem;
+use rumormill_protocol::{NodeId, Time, units::count};
+use rumormill_results::{Problem, Severity::Warning, problem_if};
 
 use super::{
     Writers,
@@ -90,7 +90,14 @@ impl DeletableKeys {
     /// A warning if the run had noticeably fewer deletes than the scenario asks for.
     pub(super) fn problem(&self) -> Option<Problem> {
         let Self { replaced, due, .. } = *self;
-        (replaced as f64 > REPLACED_WARNING_FRACTION * due as f64)
-            .then_some(Problem::TooFewKeys { replaced, due })
+        problem_if!(
+            replaced as f64 > REPLACED_WARNING_FRACTION * due as f64,
+            Warning,
+            "too-few-keys",
+            "{} of {} deletes were issued as writes, because no key was left to delete. Lower \
+             workload.delete_fraction, or give the nodes more keys.",
+            count(replaced),
+            count(due)
+        )
     }
 }

@@ -2,8 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use rumormill_protocol::{Error, NodeId, Value, mix, units};
-use rumormill_results::Problem;
+use rumormill_protocol::{
+    Error, NodeId, Value, mix,
+    units::{self, bytes},
+};
+use rumormill_results::{Problem, Severity::Warning, problem_if};
 use rumormill_scenario::Case;
 
 use super::entries;
@@ -51,9 +54,17 @@ pub(crate) fn check(case: &Case) -> Result<(), Error> {
 /// Warns if the dictionary would hold more than a tenth of the state.
 pub(crate) fn problem(case: &Case) -> Option<Problem> {
     let samples = case.subject().uses_dictionary.then(|| samples(case))?;
-    let training_bytes = samples.iter().map(|value| value.len() as u64).sum();
+    let training_bytes: u64 = samples.iter().map(|value| value.len() as u64).sum();
     let needed_bytes = SAMPLE_BYTES_ADVISED as u64;
-    (training_bytes < needed_bytes).then_some(Problem::SmallTrainingSet { training_bytes, needed_bytes })
+    problem_if!(
+        training_bytes < needed_bytes,
+        Warning,
+        "small-training-set",
+        "The dictionary was trained on only {} of distinct values and contains many of them, so resending \
+         or changing those looks too cheap. Use an initial state of at least {}.",
+        bytes(training_bytes as f64),
+        bytes(needed_bytes as f64)
+    )
 }
 
 /// Returns the nodes' dictionary, if they use one. It depends only on the scenario, so each agent trains its own.

@@ -5,8 +5,8 @@
 
 use std::collections::BTreeSet;
 
-use rumormill_protocol::{MessageCategory, Value};
-use rumormill_results::{Problem, Run, Statistic, metric};
+use rumormill_protocol::{MessageCategory, Value, units::count};
+use rumormill_results::{Problem, Run, SEVERE_ERROR, Severity::Warning, Statistic, metric};
 use rumormill_scenario::Case;
 
 /// The relative error in bandwidth that deserves a warning.
@@ -80,8 +80,8 @@ impl Sample {
         })
     }
 
-    /// Returns a warning if more values could change this run's bandwidth by [`ERROR_MAX`].
-    pub(super) fn problem(&self, case: &Case, run: &Run) -> Option<Problem> {
+    /// Returns the relative error and a warning, if more values could change this run's bandwidth by [`ERROR_MAX`].
+    pub(super) fn problem(&self, case: &Case, run: &Run) -> Option<(f64, Problem)> {
         let page = self.page(case, run);
         let batch = Message::batch(run);
         let error = self.compression_error(case, run, &page, &batch).max(self.size_error(self.file_count));
@@ -96,7 +96,15 @@ impl Sample {
             let saving = page.duplicates(count).max(batch.duplicates(count)) * self.duplicate_saving;
             saving.max(self.size_error(count)) < ERROR_MAX / 2.0
         })?;
-        Some(Problem::RepeatedValues { distinct: self.distinct as u64, needed, error })
+
+        let text = format!(
+            "The run had too few distinct values ({}), so its bandwidth may be off by {}. Pass --values at \
+             least {} distinct records, unless your real data repeats this often.",
+            count(self.distinct as u64),
+            if error >= SEVERE_ERROR { "half or more and gets no ratio" } else { "10% or more" },
+            count(needed)
+        );
+        Some((error, Problem::new(Warning, "repeated-values", text)))
     }
 
     /// A page of the full state, halfway through the measured phase.

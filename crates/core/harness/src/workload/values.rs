@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use rand::{Rng, RngExt};
 use rumormill_protocol::{Key, NodeId, Random, RandomStream, Value, derive_seed, seeded_rng};
-use rumormill_results::{Problem, Run, ValueFileStats};
+use rumormill_results::{Run, ValueFileStats};
 use rumormill_scenario::{Case, Values};
 
 use super::{
@@ -149,9 +149,7 @@ impl<'a> WrittenValues<'a> {
     /// Describes the values in a finished run's result, and warns if there were too few values or keys.
     pub(crate) fn report(&self, case: &Case, run: &mut Run) {
         run.conditions.workload.changed_fraction = self.changes.as_ref().and_then(Changes::fraction);
-        if let Some(problem) = self.deletable.problem() {
-            run.verdict.add(problem);
-        }
+        run.verdict.extend(self.deletable.problem());
 
         let ValueSource::File(file) = self.source else { return };
         let sample = Sample::new(file.cycle(), self.next_number as usize);
@@ -161,10 +159,8 @@ impl<'a> WrittenValues<'a> {
             return;
         }
         run.conditions.workload.value_file = Some(file.stats());
-        if let Some(problem) = problem {
-            if let Problem::RepeatedValues { error, .. } = problem {
-                run.details.repeated_values_error = error;
-            }
+        if let Some((error, problem)) = problem {
+            run.details.repeated_values_error = error;
             run.verdict.add(problem);
         }
     }

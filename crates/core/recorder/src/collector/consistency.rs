@@ -6,8 +6,8 @@ use std::{
 };
 
 use rumormill_net::{StateHashes, StateReport, StateSize};
-use rumormill_protocol::{Event, NodeId, Observations, SubjectKind, Time};
-use rumormill_results::{NotChecked, Problem, Run, metric};
+use rumormill_protocol::{Event, NodeId, Observations, SubjectKind, Time, units::bytes};
+use rumormill_results::{NotChecked, Problem, Run, Severity::Warning, code, metric, problem_if};
 
 use crate::{
     collector::{Collector, End, Observation},
@@ -81,7 +81,15 @@ impl ConsistencyCollector {
 
         let stored_bytes = live_bytes + superseded_bytes + orphaned_bytes + tombstone_bytes;
         let (_, mostly) = dead.into_iter().max()?;
-        (stored_bytes > 2 * live_bytes).then_some(Problem::DeadData { stored_bytes, live_bytes, mostly })
+        problem_if!(
+            stored_bytes > 2 * live_bytes,
+            Warning,
+            code::DEAD_DATA,
+            "Each node stores {}, of which only {} is live. The rest is mostly {mostly}. Full-state gossip \
+             and joins pay for it too, so the run gets no ratio.",
+            bytes(stored_bytes as f64),
+            bytes(live_bytes as f64)
+        )
     }
 
     fn validate(&self, at: Time, report: &StateReport, truth: &GroundTruth) -> Result<Damage, NotChecked> {

@@ -8,10 +8,11 @@ use rumormill_protocol::{NodeId, Time, Unit};
 use rumormill_results::{AnomalyKind, Histogram, Metric, MetricGroup, Run, metric};
 use rumormill_scenario::FaultKind;
 
-use super::{Recorder, RunOutcome};
+use super::Recorder;
 use crate::{
+    RunOutcome,
     collector::{Collector, DepartureKind},
-    validity::check_crashes,
+    validity::validate_crash_round,
 };
 
 impl Recorder<'_> {
@@ -48,8 +49,8 @@ impl Recorder<'_> {
     pub fn finish_crashes(mut self, outcome: &RunOutcome, run: &mut Run) {
         self.collectors.detection.include_earlier_crashes(run);
         let traffic = self.end_traffic(&outcome.snapshot);
-        let (mut round, evidence) = self.measure(outcome, &traffic);
-        run.verdict.merge(check_crashes(&round, &evidence));
+        let mut round = self.measure(outcome, &traffic, validate_crash_round);
+        run.verdict.merge(std::mem::take(&mut round.verdict));
 
         // An agent may have been lost during the round.
         let agents = run.details.fleet.iter_mut().flat_map(|fleet| &mut fleet.agents);

@@ -1,50 +1,23 @@
 //! Assembles a run's result.
 
-use rumormill_protocol::{NodeId, Observations, Time, Unit};
+use rumormill_protocol::{NodeId, Observations, Unit};
 use rumormill_results::{
-    Anomaly, AnomalyKind, Conditions, Details, FleetResult, MachineUsage, Optimization, Phase, Problem, Run,
-    StrategyInfo, Value, metric,
+    Anomaly, AnomalyKind, Conditions, Details, FleetResult, Optimization, Run, StrategyInfo, Value, Verdict,
+    code, metric,
 };
 
 use super::Recorder;
 use crate::{
-    BootResult, TimedSnapshot,
+    Ending, RunOutcome, TimedSnapshot,
     collector::{End, Observation},
     time::micros,
     traffic::Traffic,
-    validity::{Evidence, validate},
+    validity::{
+        Facts,
+        stall::{self, Stall, StallEffect},
+        validate,
+    },
 };
-
-/// How far a run got.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Ending {
-    /// It went through all phases.
-    #[default]
-    Finished,
-    /// It was interrupted, but still got through its cool-down and final inspection.
-    Drained,
-    /// It was interrupted, and ended there.
-    CutOff,
-}
-
-/// The facts about a run that only the harness knows.
-#[derive(Debug, Default)]
-pub struct RunOutcome {
-    /// Cluster startup metrics.
-    pub boot: BootResult,
-    /// How far the run got.
-    pub ending: Ending,
-    /// The last snapshot. Its time is the end of the run.
-    pub snapshot: TimedSnapshot,
-    /// What the nodes report, as of the end of the run.
-    pub reports: Observations,
-    /// The usage of the machine in the measured phase.
-    pub usage: MachineUsage,
-    /// The agents that ran the nodes. The recorder fills in their bytes and the negative latencies.
-    pub fleet: Option<FleetResult>,
-    /// The phases that began, in order, with their start times.
-    pub timeline: Vec<(Phase, Time)>,
-}
 
 impl<'a> Recorder<'a> {
     /// Builds the result, including its verdict.
@@ -53,8 +26,7 @@ impl<'a> Recorder<'a> {
     /// the result has no metrics.
     pub fn finish(mut self, outcome: &RunOutcome) -> Run {
         let traffic = self.end_traffic(&outcome.snapshot);
-        let (mut run, evidence) = self.measure(outcome, &traffic);
-        run.verdict = validate(&run, &evidence);
+        let mut run = self.measure(outcome, &traffic, validate);
         if outcome.ending != Ending::Finished && traffic.seconds() == 0.0 {
             run.discard(|_| true);
         }
@@ -70,8 +42,13 @@ impl<'a> Recorder<'a> {
         }
     }
 
-    /// Returns the result without a verdict, and what else the verdict depends on.
-    pub(super) fn measure(&self, outcome: &RunOutcome, traffic: &Traffic<'_>) -> (Run, Evidence) {
+    /// Returns the result with the verdict of `judge`.
+    pub(super) fn measure(
+        &self,
+        outcome: &RunOutcome,
+        traffic: &Traffic<'_>,
+        judge: fn(&Facts<'_>) -> Verdict,
+    ) -> Run {
         let case = self.case;
         let end = End {
             at: outcome.snapshot.at,
@@ -106,14 +83,33 @@ impl<'a> Recorder<'a> {
             details.anomalies.insert(0, silence);
         }
 
-        let edge_effect = self.collectors.throughput.edge_effect(&end, &run);
-        if matches!(edge_effect, Some(Problem::DeliveriesAfterPhase { .. })) {
+        discard_unreported(&mut run, outcome.reports);
+        run.verdict = judge(&Facts {
+            run: &run,
+            end: &end,
+            outcome,
+            collectors: &self.collectors,
+            scheduled_writes: self.scheduled_writes,
+            stall_effects: self
+                .stall_effects(&stall::merge_overlapping(outcome.snapshot.snapshot.stalls.clone())),
+        });
+        if run.verdict.has(code::LATE_DELIVERIES) {
             mark_traffic_as_lower_bound(&mut run);
         }
+        run
+    }
 
-        let evidence = Evidence { edge_effect, ..self.evidence(&run, traffic, outcome) };
-        discard_unreported(&mut run, outcome.reports);
-        (run, evidence)
+    /// Computes how stalls changed the times of writes and failures. `stalls` do not overlap.
+    fn stall_effects(&self, stalls: &[Stall]) -> Vec<StallEffect> {
+        if stalls.is_empty() {
+            return Vec::new();
+        }
+
+        let arrivals = self.collectors.convergence.completions(&self.truth);
+        let detected = self.collectors.detection.detection_times(&self.truth);
+        let effects =
+            [stall::effect("convergence", &arrivals, stalls), stall::effect("detection", &detected, stalls)];
+        effects.into_iter().flatten().collect()
     }
 
     /// A result with everything that no collector computes.

@@ -15,16 +15,16 @@ use std::{sync::LazyLock, time::Duration};
 use rumormill_net::{Inspection, NodeSnapshot};
 use rumormill_node::NodeSettings;
 use rumormill_protocol::{Dot, Event, RejectReason, Status};
-use rumormill_results::{AnomalyKind, Run};
+use rumormill_results::{AnomalyKind, Run, Verdict};
 use rumormill_scenario::{FaultSettings, PlannedFault, Protocols, RUMORMILL, ScenarioBuilder};
 
 use super::*;
-use crate::{CounterSnapshot, INITIAL_WRITE, TimedEvent, traffic::Traffic};
+use crate::{CounterSnapshot, INITIAL_WRITE, RunOutcome, TimedEvent, traffic::Traffic};
 
 type Recorder = super::Recorder<'static>;
 
 /// A scenario with the settings of rumormill's own node.
-pub(super) fn builder() -> ScenarioBuilder {
+pub(crate) fn builder() -> ScenarioBuilder {
     let mut protocols = Protocols::default();
     protocols.add::<NodeSettings>(RUMORMILL);
     let mut builder = ScenarioBuilder::new(protocols);
@@ -146,7 +146,7 @@ fn result(recorder: &Recorder) -> Run {
     let before = TimedSnapshot { at: ms(1_000), snapshot: snapshot.clone() };
     let outcome = RunOutcome { snapshot: TimedSnapshot { at: END, snapshot }, ..RunOutcome::default() };
     let traffic = Traffic::between(&SCENARIO, &recorder.truth, before, outcome.snapshot.clone());
-    recorder.measure(&outcome, &traffic).0
+    recorder.measure(&outcome, &traffic, |_| Verdict::default())
 }
 
 fn near(us: u64, expected_us: u64) -> bool {

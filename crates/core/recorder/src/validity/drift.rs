@@ -1,10 +1,14 @@
 //! Detects state size or bandwidth that trends up or down, which makes the metrics depend on the run's
 //! duration.
 
-use rumormill_protocol::{MessageCategory, NodeId};
-use rumormill_results::{Drift, mean};
+use rumormill_protocol::{
+    MessageCategory, NodeId,
+    units::{bytes, percent},
+};
+use rumormill_results::{Problem, Severity::Warning, mean, metric, problem_if};
 use rumormill_scenario::{Case, Trace, ValueFile};
 
+use super::Facts;
 use crate::{
     traffic::{IntervalCounts, SNAPSHOT_INTERVALS, Traffic, changes_traffic},
     truth::GroundTruth,
@@ -53,8 +57,16 @@ impl Moments {
     }
 }
 
+/// State drift causes bandwidth drift, so this prefers to report the former.
+pub(super) fn drift(facts @ Facts { run, end, .. }: &Facts<'_>) -> Option<Problem> {
+    let writes = run.metrics.count(metric::WRITES);
+    // A stall would look like drift because stalled nodes send nothing.
+    of_state(end.traffic, end.truth, writes)
+        .or_else(|| of_bandwidth(end.traffic, writes).filter(|_| facts.stall().is_none()))
+}
+
 /// Detects drift in the state size of always-up nodes, given the number of writes in the phase.
-pub(crate) fn of_state(traffic: &Traffic<'_>, truth: &GroundTruth, writes: u64) -> Option<Drift> {
+fn of_state(traffic: &Traffic<'_>, truth: &GroundTruth, writes: u64) -> Option<Problem> {
     let case = traffic.case;
     let mut before = Moments::default();
     let mut after = Moments::default();
@@ -81,16 +93,35 @@ pub(crate) fn of_state(traffic: &Traffic<'_>, truth: &GroundTruth, writes: u64) 
     let replaced = (writes as f64).min(case.stored_data().keys as f64);
     let error = (2.0 * replaced * file_sizes(case).variance()).sqrt();
     let change = (after.sum - before.sum).abs();
-    let trace_starts_empty = case.traced_workload().map(Trace::starts_empty);
-    (change > (CHANGE_MIN * before.sum).max(ERRORS_MIN * error)).then_some(Drift::State {
-        from_bytes,
-        to_bytes,
-        trace_starts_empty,
-    })
+    problem_if!(
+        change > (CHANGE_MIN * before.sum).max(ERRORS_MIN * error),
+        Warning,
+        "drift",
+        "Per-node state {} from {} to {} during the measured phase, so the metrics depend on its duration. \
+         {}",
+        if to_bytes < from_bytes { "shrank" } else { "grew" },
+        bytes(from_bytes),
+        bytes(to_bytes),
+        state_hint(case.traced_workload().map(Trace::starts_empty))
+    )
+}
+
+const fn state_hint(trace_starts_empty: Option<bool>) -> &'static str {
+    match trace_starts_empty {
+        Some(true) => {
+            "The cluster started empty, which makes full-state gossip look cheap. Measure a later part of the \
+             trace with --from, or begin it with a snapshot (rows without a time)."
+        }
+        Some(false) => "Measure a later or shorter part of the trace with --from and --duration.",
+        None => {
+            "Use --value-size to make initial and written values the same size. With deletes, hot keys \
+             or an empty initial state, increase phases.warm_up."
+        }
+    }
 }
 
 /// Detects drift in wire bytes, unless faults, stages or a trace would explain it.
-pub(crate) fn of_bandwidth(traffic: &Traffic<'_>, writes: u64) -> Option<Drift> {
+fn of_bandwidth(traffic: &Traffic<'_>, writes: u64) -> Option<Problem> {
     let case = traffic.case;
     if !case.faults.is_empty() || !case.stages.is_empty() || case.workload.trace.is_some() {
         return None;
@@ -115,8 +146,24 @@ pub(crate) fn of_bandwidth(traffic: &Traffic<'_>, writes: u64) -> Option<Drift> 
     let sizes = file_sizes(case);
     let error =
         sizes.mean().map_or(0.0, |mean| (4.0 * sizes.variance() / writes.max(1) as f64).sqrt() / mean);
-    let drift = if has_churn { Drift::Churn { change } } else { Drift::Bandwidth { change } };
-    (change.abs() > SIZE_ERRORS_MIN * error).then_some(drift)
+    let (quantity, hint) = if has_churn {
+        (
+            "Per-node bandwidth",
+            "Joins add state, and any nodes that leave are remembered until they expire. Use a longer \
+             --duration, with equal join and leave rates.",
+        )
+    } else {
+        ("Bandwidth", "Increase phases.warm_up, unless the cause is overload or writes at fixed times.")
+    };
+    problem_if!(
+        change.abs() > SIZE_ERRORS_MIN * error,
+        Warning,
+        "drift",
+        "{quantity} {} by {} between the two halves of the measured phase, so it depends on the duration. \
+         {hint}",
+        if change < 0.0 { "shrank" } else { "grew" },
+        percent(change.abs())
+    )
 }
 
 /// The relative change in per-node bandwidth, given the cluster's bytes in each part of the phase.

@@ -3,11 +3,20 @@
 
 use std::mem;
 
-use rumormill_results::{AgentResult, Direction, FleetResult, LostPackets, Problem, Run, Severity, Verdict};
+use rumormill_protocol::{
+    text::list,
+    units::{count, duration_us, percent},
+};
+use rumormill_results::{
+    AgentResult, FleetResult, LostPackets, Metric, Problem,
+    Severity::{Delayed, Invalid, Warning},
+    code, problem_if,
+};
+use rumormill_scenario::Mode;
 use statrs::distribution::{Binomial, DiscreteCDF};
 
 use super::{
-    LAG_SATURATED_US, LAG_WARNING_US, RealTimeEvidence,
+    Facts, LAG_SATURATED_US, LAG_WARNING_US,
     machine::{Machine, MachineRule},
 };
 
@@ -17,43 +26,59 @@ const SIGNIFICANCE: f64 = 0.001;
 /// A host is singled out if its loss exceeds that of the others by this factor.
 const OUTLIER_FACTOR: f64 = 1.5;
 
-/// Reports only the lost hosts, since any other problem may be a consequence.
-pub(super) fn lost_hosts(run: &Run) -> Verdict {
-    let lost = run.details.fleet.iter().flat_map(|fleet| &fleet.agents).filter(|agent| agent.lost);
-    lost.map(|agent| Problem::LostHost {
-        host: agent.name.clone(),
-        at_us: agent.lost_at_us.unwrap_or(0),
-        why: agent.lost_reason.clone().unwrap_or_default(),
-    })
-    .collect()
+/// The most hosts that a message lists by name, in addition to the worst one.
+const HOSTS_NAMED_MAX: usize = 4;
+
+pub(super) fn lost_host(agent: &AgentResult) -> Option<Problem> {
+    let problem = problem_if!(
+        agent.lost,
+        Invalid,
+        "lost-host",
+        "The agent on {} was lost {} into the run: {}. The metrics cover only the time before that. Check \
+         the host and rerun.",
+        agent.name,
+        duration_us(agent.lost_at_us.unwrap_or(0)),
+        agent.lost_reason.as_deref().unwrap_or_default()
+    );
+    Some(Problem { ends_run: true, ..problem? })
 }
 
-/// Applies `rule` to every host and returns the worst host's problems, listing other hosts with the same
+/// Applies `rules` to every host and returns the worst host's problems, listing other hosts with the same
 /// status.
-pub(super) fn worst_problems(fleet: &FleetResult, rule: MachineRule) -> Vec<Problem> {
+pub(super) fn worst_problems(fleet: &FleetResult, rules: &[MachineRule]) -> Vec<Problem> {
     let mut affected = Vec::new();
     for agent in &fleet.agents {
-        let problems =
-            rule(Machine { nodes: agent.nodes, lag_p99_us: agent.scheduler_lag_us.p99, usage: &agent.load });
-        if let Some(status) = problems.iter().map(|problem| problem.severity().status()).max() {
+        let machine = Machine {
+            mode: Mode::Hosts,
+            nodes: agent.nodes,
+            lag_p99_us: agent.scheduler_lag_us.p99,
+            usage: &agent.load,
+        };
+        let problems: Vec<_> = rules.iter().filter_map(|rule| rule(machine)).collect();
+        if let Some(status) = problems.iter().map(|problem| problem.severity.status()).max() {
             affected.push((status, agent, problems));
         }
     }
 
     affected.sort_by_key(|(status, agent, _)| (*status, agent.scheduler_lag_us.p99));
-    let Some((worst_status, worst, problems)) = affected.pop() else { return Vec::new() };
+    let Some((worst_status, worst, mut problems)) = affected.pop() else { return Vec::new() };
     affected.retain(|(status, ..)| *status == worst_status);
     let mut other_hosts: Vec<_> = affected.iter().map(|(_, agent, _)| agent.name.clone()).collect();
     other_hosts.sort();
 
-    let mut on_host = Vec::new();
-    for problem in problems {
+    let mut others = match other_hosts.len() {
+        0 => String::new(),
+        1..=HOSTS_NAMED_MAX => format!(" This also affects {}.", list(&other_hosts)),
+        more => format!(" This also affects {more} other hosts."),
+    };
+    for problem in &mut problems {
+        problem.text = format!("On {}: {}", worst.name, problem.text);
         // Only the first of the worst problems names the other hosts.
-        let is_worst = problem.severity().status() == worst_status;
-        let others = if is_worst { mem::take(&mut other_hosts) } else { Vec::new() };
-        on_host.push(Problem::OnHost { host: worst.name.clone(), others, problem: Box::new(problem) });
+        if problem.severity.status() == worst_status {
+            problem.text += &mem::take(&mut others);
+        }
     }
-    on_host
+    problems
 }
 
 /// The host with the longest stall.
@@ -63,34 +88,64 @@ pub(super) fn stalled(fleet: &FleetResult) -> Option<&str> {
 }
 
 /// Reports the agent with the fewest cores among those that have only part of their host.
-pub(super) fn check_shares(verdict: &mut Verdict, fleet: &FleetResult) {
-    let shared = fleet.agents.iter().filter_map(|agent| {
+pub(super) fn shared_host(facts: &Facts<'_>) -> Option<Problem> {
+    let shared = facts.fleet()?.agents.iter().filter_map(|agent| {
         let environment = agent.environment.as_ref()?;
         let host_cores = environment.host_cores.filter(|all| environment.cores < *all)?;
         Some((environment.cores, host_cores, &agent.name))
     });
-    if let Some((cores, host_cores, host)) = shared.min() {
-        verdict.add(Problem::SharedHost { host: host.clone(), cores, host_cores });
-    }
+    let (cores, host_cores, host) = shared.min()?;
+    let text = format!(
+        "The agent on {host} has only {cores} of the host's {host_cores} cores, so other jobs may distort \
+         the results. Reserve whole hosts, on Slurm with salloc --exclusive."
+    );
+    Some(Problem::new(Warning, "shared-host", text))
+}
+
+pub(super) fn slow_coordinator(facts: &Facts<'_>) -> Option<Problem> {
+    let fleet = facts.fleet()?;
+    problem_if!(
+        fleet.has_slow_coordinator(),
+        Warning,
+        "slow-coordinator",
+        "The coordinator took {:.1} s to record each second, so it would issue writes late in a long run. \
+         Run it on a faster machine or lower the write rate.",
+        fleet.coordinator_busy_fraction
+    )
+}
+
+/// Warns if the clock uncertainty exceeds a latency that users compare. Only those latencies are marked, so
+/// the run stays valid.
+pub(super) fn clock_uncertainty(facts: &Facts<'_>) -> Option<Problem> {
+    let uncertainty = duration_us(facts.fleet()?.time_uncertainty_us);
+    problem_if!(
+        Metric::all().any(|metric| metric.is_compared() && facts.run.is_within_clock_error(metric)),
+        Warning,
+        code::CLOCK_UNCERTAINTY,
+        "Host clocks may differ by up to {uncertainty}, so shorter latencies are marked with !. List a \
+         centrally located host first in --hosts, and check for clock drift."
+    )
 }
 
 /// Checks for late writes and faults. Latency is measured from the scheduled time, so these have the same
 /// effect and thresholds as scheduler lag.
-pub(super) fn check_actions(verdict: &mut Verdict, fleet: &FleetResult, evidence: &RealTimeEvidence) {
-    if fleet.has_slow_coordinator() {
-        verdict.add(Problem::SlowCoordinator { busy_fraction: fleet.coordinator_busy_fraction });
-    }
-
-    let Some(agent) = fleet.agents.iter().max_by_key(|agent| late_us(agent)) else { return };
+pub(super) fn late_actions(facts: &Facts<'_>) -> Option<Problem> {
+    let agent = facts.fleet()?.agents.iter().max_by_key(|agent| late_us(agent))?;
     let late_us = late_us(agent);
+    let severity = if late_us > LAG_SATURATED_US { Delayed } else { Warning };
 
     // Skip delays caused by a stall or lag that has already been reported.
     let is_reported =
-        evidence.stall.is_some() || evidence.has_hosts && agent.scheduler_lag_us.p99 > LAG_SATURATED_US;
-    if late_us > LAG_WARNING_US && !is_reported {
-        let severity = if late_us > LAG_SATURATED_US { Severity::Delayed } else { Severity::Warning };
-        verdict.add(Problem::LateActions { severity, host: agent.name.clone(), late_us });
-    }
+        facts.stall().is_some() || facts.hosts().is_some() && agent.scheduler_lag_us.p99 > LAG_SATURATED_US;
+    problem_if!(
+        late_us > LAG_WARNING_US && !is_reported,
+        severity,
+        "late-actions",
+        "Writes or faults reached the nodes on {} {} late, which is included in the latencies. Check its \
+         connection to the coordinator and the load on both, or lower the write rate.",
+        agent.name,
+        duration_us(late_us)
+    )
 }
 
 /// The larger of an agent's p99 write delay and its maximum fault delay.
@@ -100,13 +155,15 @@ fn late_us(agent: &AgentResult) -> u64 {
 
 /// Tests the loss of the whole network and of each host against the allowed fraction. Names a host only if it
 /// loses more than the others.
-pub(super) fn check_loss(verdict: &mut Verdict, fleet: &FleetResult, allowed_fraction: f64) {
-    let Some(total) = FleetResult::total_loss(&fleet.agents).filter(|total| total.lost > 0) else { return };
+pub(super) fn network_loss(facts: &Facts<'_>) -> Option<Problem> {
+    let fleet = facts.fleet()?;
+    let allowed_fraction = facts.end.case.network.real_loss_max;
+    let total = FleetResult::total_loss(&fleet.agents).filter(|total| total.lost > 0)?;
     let mut paths = Vec::new();
     for agent in &fleet.agents {
         if let Some(loss) = agent.loss {
-            paths.push((agent, Direction::Outgoing, loss.outgoing));
-            paths.push((agent, Direction::Incoming, loss.incoming));
+            paths.push((agent, "from", loss.outgoing));
+            paths.push((agent, "to", loss.incoming));
         }
     }
 
@@ -118,22 +175,31 @@ pub(super) fn check_loss(verdict: &mut Verdict, fleet: &FleetResult, allowed_fra
     };
     let is_too_lossy = exceeds(total, allowed_fraction)
         || paths.iter().any(|(.., packets)| exceeds(*packets, allowed_fraction));
-    let severity = if is_too_lossy { Severity::Invalid } else { Severity::Warning };
+    let (severity, hint) = if is_too_lossy {
+        (Invalid, "Check the firewalls and the links, or raise network.real_loss_max to accept this loss.")
+    } else {
+        (Warning, "The metrics include this loss. Lower network.real_loss_max to reject such runs.")
+    };
 
     paths.retain(|(.., packets)| {
         let loss_elsewhere = total.lost.saturating_sub(packets.lost) as f64
             / total.sent.saturating_sub(packets.sent).max(1) as f64;
         exceeds(*packets, allowed_fraction.max(OUTLIER_FACTOR * loss_elsewhere))
     });
-    // With two hosts, one's outgoing loss ties with the other's incoming loss. Blame the receiver.
+    // With two hosts, one's outgoing loss ties with the other's incoming loss. Blame the receiver, which
+    // sorts last.
     let worst = paths.iter().max_by(|(_, left_direction, left), (_, right_direction, right)| {
         left.fraction.total_cmp(&right.fraction).then(left_direction.cmp(right_direction))
     });
-    let host = worst.map(|(agent, direction, _)| (*direction, agent.name.clone()));
+    let (path, LostPackets { sent, lost, fraction }) = match worst {
+        Some((agent, direction, packets)) => (format!("{direction} {}", agent.name), *packets),
+        None => ("between the hosts".to_owned(), total),
+    };
 
-    verdict.add(Problem::NetworkLoss {
-        severity,
-        host,
-        packets: worst.map_or(total, |(.., packets)| *packets),
-    });
+    let [sent, lost] = [sent, lost].map(count);
+    let text = format!(
+        "The network lost {} of the UDP packets {path} ({lost} of {sent}). {hint}",
+        percent(fraction)
+    );
+    Some(Problem::new(severity, "network-loss", text))
 }

@@ -2,8 +2,11 @@
 
 use std::{ops::Range, time::Duration};
 
-use rumormill_protocol::Time;
-use rumormill_results::{Histogram, LongestStall, Phase, PropagatedEvent, StallEffect};
+use rumormill_protocol::{
+    Time,
+    units::{count, duration_us},
+};
+use rumormill_results::{Histogram, Phase};
 use serde::{Deserialize, Serialize};
 
 /// The shortest stall that makes a run saturated. It equals the default probe timeout, so peers suspect a
@@ -71,11 +74,7 @@ fn phase_at(phases: &[(Phase, Time)], time: Time) -> Option<(Phase, Time)> {
 
 /// Compares the p99 duration of `events` with and without `stalls`, which must not overlap. Returns `None` if
 /// either is empty.
-pub(crate) fn effect(
-    awaited: PropagatedEvent,
-    events: &[Range<Time>],
-    stalls: &[Stall],
-) -> Option<StallEffect> {
+pub(crate) fn effect(latency: &'static str, events: &[Range<Time>], stalls: &[Stall]) -> Option<StallEffect> {
     if stalls.is_empty() || events.is_empty() {
         return None;
     }
@@ -86,9 +85,45 @@ pub(crate) fn effect(
         measured.record(event.end - event.start);
         without.record(time_without(stalls, event.start, event.end));
     }
-    Some(StallEffect { awaited, p99_us: measured.quantile(0.99), without_us: without.quantile(0.99) })
+    Some(StallEffect { latency, p99_us: measured.quantile(0.99), without_us: without.quantile(0.99) })
 }
 
+/// How stalls affected the latency of one kind of event.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct StallEffect {
+    /// The name of the latency.
+    pub(crate) latency: &'static str,
+    /// The 99th percentile of the measured times.
+    pub(crate) p99_us: u64,
+    /// The same percentile after the stalls are subtracted from each time.
+    pub(crate) without_us: u64,
+}
+
+/// The longest time in which a process or a node thread did not run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct LongestStall {
+    /// Its duration.
+    pub(crate) lasted_us: u64,
+    /// The phase in which it began.
+    pub(crate) phase: &'static str,
+    /// The time from the beginning of that phase to the beginning of the stall.
+    pub(crate) into_phase_us: u64,
+    /// The number of shorter stalls.
+    pub(crate) others: u64,
+}
+
+impl LongestStall {
+    pub(super) fn describe(&self) -> String {
+        let lasted = duration_us(self.lasted_us);
+        let into = duration_us(self.into_phase_us);
+        let others = match self.others {
+            0 => String::new(),
+            1 => " (plus one shorter stall)".to_owned(),
+            others => format!(" (plus {} shorter stalls)", count(others)),
+        };
+        format!("stalled for {lasted}, {into} into the {} phase{others}", self.phase)
+    }
+}
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -146,7 +181,7 @@ mod tests {
     fn a_stall_changes_the_percentile_only_if_it_hits_a_slow_write() {
         let stalls = [Stall { began: at(5_000), lasted: Duration::from_millis(440) }];
         let p99 = |events: &[Range<Time>]| {
-            let effect = effect(PropagatedEvent::Write, events, &stalls).expect("there are events");
+            let effect = effect("convergence", events, &stalls).expect("there are events");
             [effect.p99_us / 1_000, effect.without_us / 1_000]
         };
 

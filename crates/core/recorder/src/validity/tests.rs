@@ -1,23 +1,27 @@
 //! Tests each validity check by perturbing an otherwise healthy run.
-//!
-//! Where problems share a code, tests compare whole verdicts to pin down the cause.
 
 use std::time::Duration;
 
 use expect_test::expect;
+use rumormill_net::NodeSnapshot;
+use rumormill_protocol::{NodeId, RejectReason, Time};
 use rumormill_results::{
-    AgentResult, CpuQuota, FleetResult, MachineUsage, MissingEvents, NetworkLoss, Percentiles,
-    PropagatedEvent, QueueDepth, Remedy, Severity, Statistic,
+    AgentResult, CpuQuota, Details, FaultReport, FleetResult, MachineUsage, NetworkLoss, Percentiles,
+    QueueDepth, QueueDepths, Statistic,
 };
-use rumormill_scenario::Clock;
+use rumormill_scenario::Case;
 
 use super::{machine::rounded_down, *};
+use crate::{
+    Ending, Stall, TimedSnapshot,
+    traffic::Traffic,
+    truth::{GroundTruth, WriteRequest},
+};
 
-fn healthy_run() -> (Run, Evidence) {
+fn healthy_run() -> (Run, Setup) {
     let mut run = Run::default();
     run.conditions.nodes = 100;
     run.conditions.measured_seconds = 60.0;
-    run.conditions.clock = Some(Clock::Real);
     run.details.transport.packets_sent = 100_000;
     run.metrics.set(metric::WRITES, 60);
     run.metrics.set(metric::LAG.at(Statistic::P99), Duration::from_micros(2_000));
@@ -38,27 +42,102 @@ fn healthy_run() -> (Run, Evidence) {
         cpu_quota: None,
     };
 
-    let evidence = Evidence {
-        booted: 100,
-        has_write_workload: true,
-        scheduled_writes: 60,
+    run.details.booted_nodes = 100;
 
-        handshakes: Some(HandshakeCause::FirstContacts),
-        real_time: Some(RealTimeEvidence::default()),
-        ..Evidence::default()
+    let outcome = RunOutcome {
+        timeline: vec![(Phase::Boot, Time::ZERO), (Phase::Measure, second(10))],
+        ..RunOutcome::default()
     };
-    (run, evidence)
+    (
+        run,
+        Setup {
+            settings: vec!["workload.writes_per_second=1"],
+            outcome,
+            scheduled_writes: 60,
+            rejection: None,
+            stall_effects: Vec::new(),
+        },
+    )
+}
+
+/// What rules know about a run apart from its result.
+struct Setup {
+    settings: Vec<&'static str>,
+    outcome: RunOutcome,
+    scheduled_writes: u64,
+    rejection: Option<RejectReason>,
+    stall_effects: Vec<StallEffect>,
+}
+
+impl Setup {
+    fn case(&self) -> Case {
+        let mut builder = crate::recorder::tests::builder();
+        for setting in ["cluster.nodes=100"].iter().chain(&self.settings) {
+            builder.set(setting).expect("a valid setting");
+        }
+        builder.finish().expect("a valid scenario")
+    }
+
+    fn validate(&self, case: &Case, run: &Run) -> Verdict {
+        let mut truth = GroundTruth::new(100, 0, second(10)..second(70), vec![0; 100], Vec::new());
+        if let Some(rejection) = self.rejection {
+            let request = WriteRequest {
+                writer: NodeId(0),
+                at: second(20),
+                key: "key".into(),
+                value_bytes: None,
+                hash: 0,
+            };
+            let number = truth.writes.schedule_write(request);
+            truth.writes.record_rejection(number, rejection);
+        }
+
+        let Self { outcome, scheduled_writes, stall_effects, .. } = self;
+        let is_interrupted = outcome.ending != Ending::Finished;
+        let end = &End {
+            at: second(70),
+            is_interrupted,
+            is_cut_off: is_interrupted,
+            case,
+            reports: outcome.reports,
+            truth: &truth,
+            traffic: &Traffic::between(case, &truth, TimedSnapshot::default(), TimedSnapshot::default()),
+            usage: &outcome.usage,
+        };
+        let collectors = &Collectors::new(case, &truth, Vec::new());
+        validate(&Facts {
+            run,
+            end,
+            outcome,
+            collectors,
+            scheduled_writes: *scheduled_writes,
+            stall_effects: stall_effects.clone(),
+        })
+    }
+
+    fn add_fault(&mut self, run: &mut Run, fault: &'static str) {
+        self.settings.push(fault);
+        run.details.faults.push(FaultReport::default());
+    }
+
+    fn first_node(&mut self) -> &mut NodeSnapshot {
+        let nodes = &mut self.outcome.snapshot.snapshot.nodes;
+        nodes.push(NodeSnapshot::default());
+        &mut nodes[0]
+    }
+}
+
+const PARTITION: &str = "fault=[{at='1s', kind='partition', nodes=5, for='5s'}]";
+
+fn second(seconds: u64) -> Time {
+    Time::ZERO + Duration::from_secs(seconds)
 }
 
 /// Validates a healthy run after applying `change`.
-fn with(change: impl FnOnce(&mut Run, &mut Evidence)) -> Verdict {
-    let (mut run, mut evidence) = healthy_run();
-    change(&mut run, &mut evidence);
-    validate(&run, &evidence)
-}
-
-fn on_machine(change: impl FnOnce(&mut RealTimeEvidence)) -> Verdict {
-    with(|_, evidence| change(evidence.real_time.get_or_insert_default()))
+fn with(change: impl FnOnce(&mut Run, &mut Setup)) -> Verdict {
+    let (mut run, mut setup) = healthy_run();
+    change(&mut run, &mut setup);
+    setup.validate(&setup.case(), &run)
 }
 
 /// Formats the status, followed by all codes.
@@ -74,9 +153,17 @@ fn texts(verdicts: &[Verdict]) -> String {
     diagnostics.map(|diagnostic| diagnostic.text.replace(". ", ".\n  ") + "\n").collect()
 }
 
-/// The verdict that reports `problem` and nothing else.
-fn only(problem: Problem) -> Verdict {
-    Verdict::from_iter([problem])
+/// Formats the outcome and the messages of each verdict for a snapshot.
+fn described(verdicts: &[Verdict]) -> String {
+    let describe = |verdict: &Verdict| {
+        format!(
+            "[{}{}]\n{}",
+            outcome(verdict),
+            if verdict.latency_only { ", latency only" } else { "" },
+            texts(std::slice::from_ref(verdict))
+        )
+    };
+    verdicts.iter().map(describe).collect()
 }
 
 const VALID: &str = "valid";
@@ -90,16 +177,7 @@ fn a_healthy_run_is_valid_without_warnings() {
 fn lag_warns_above_25_ms_and_saturates_above_100_ms() {
     let with_lag =
         |p99| with(|run, _| run.metrics.set(metric::LAG.at(Statistic::P99), Duration::from_micros(p99)));
-    assert_eq!(outcome(&with_lag(25_000)), VALID);
-
-    let remedy = Remedy::FewerNodes { fitting_nodes: None };
-    for (p99_us, severity, changes_bytes) in [
-        (25_001, Severity::Warning, false),
-        (100_000, Severity::Warning, true),
-        (100_001, Severity::Saturated, true),
-    ] {
-        assert_eq!(with_lag(p99_us), only(Problem::Lag { severity, p99_us, changes_bytes, remedy }));
-    }
+    expect![[""]].assert_eq(&described(&[25_000, 25_001, 100_000, 100_001].map(with_lag)));
 }
 
 /// The first three rows are measured runs. With the stepped clock, they converge after 16 ms, 10.5 s and at
@@ -113,14 +191,13 @@ fn latency_is_untrusted_if_lag_explains_a_quarter_of_it_and_20_ms() {
         (100, 8_000, 20_000, false),
         (100, 8_000, 21_000, true),
     ] {
-        let (mut run, mut evidence) = healthy_run();
+        let (mut run, setup) = healthy_run();
         run.conditions.nodes = nodes;
-        evidence.booted = nodes;
         run.metrics.set(metric::LAG.at(Statistic::P99), Duration::from_micros(lag_us));
         run.metrics.set(metric::CONVERGENCE, Duration::from_micros(convergence_us));
         run.metrics.set(metric::FAILURES, 60);
         run.metrics.set(metric::DETECTION, 8.0);
-        run.verdict = validate(&run, &evidence);
+        run.verdict = setup.validate(&setup.case(), &run);
 
         run.mark_invalid_metrics();
         let trusts = |metric| run.metrics.valid(metric).is_some();
@@ -137,11 +214,11 @@ fn latency_is_untrusted_if_lag_explains_a_quarter_of_it_and_20_ms() {
 
 #[test]
 fn scheduling_delay_saturates_a_run_only_if_the_machine_fell_behind() {
-    let delayed = |change: fn(&mut Run, &mut RealTimeEvidence)| {
-        with(|run, evidence| {
+    let delayed = |change: fn(&mut Run, &mut Setup)| {
+        with(|run, setup| {
             run.metrics.set(metric::LAG.at(Statistic::P99), Duration::from_micros(8_000));
             run.metrics.set(metric::CONVERGENCE, 0.05);
-            change(run, evidence.real_time.get_or_insert_default());
+            change(run, setup);
         })
     };
     assert_eq!(outcome(&delayed(|_, _| {})), "valid scheduling-delay");
@@ -156,9 +233,12 @@ fn scheduling_delay_saturates_a_run_only_if_the_machine_fell_behind() {
         delayed(|run, _| run.metrics.set(metric::DROPPED_WRITES, 1)),
         delayed(|run, _| run.metrics.set(metric::BACKLOG_GROWS, 1)),
         delayed(|run, _| run.details.transport.kernel_drops = 1),
-        delayed(|_, real_time| {
-            let awaited = PropagatedEvent::Write;
-            real_time.stall_effects.push(StallEffect { awaited, p99_us: 300_000, without_us: 60_000 });
+        delayed(|_, setup| {
+            setup.stall_effects.push(StallEffect {
+                latency: "convergence",
+                p99_us: 300_000,
+                without_us: 60_000,
+            });
         }),
     ] {
         assert!(outcome(&verdict).starts_with("saturated cpu-overload"), "{verdict:?}");
@@ -168,9 +248,8 @@ fn scheduling_delay_saturates_a_run_only_if_the_machine_fell_behind() {
 #[test]
 fn stepped_clock_ignores_machine_load_but_not_kernel_drops() {
     let stepped = |kernel_drops, kernel_bytes| {
-        outcome(&with(|run, evidence| {
-            run.conditions.clock = Some(Clock::Stepped);
-            evidence.real_time = None;
+        outcome(&with(|run, setup| {
+            setup.settings.push("clock=stepped");
             run.details.usage.machine_busy_fraction = Some(1.0);
             run.details.transport.kernel_drops = kernel_drops;
             run.metrics.set(metric::KERNEL_TOTAL, kernel_bytes);
@@ -183,16 +262,11 @@ fn stepped_clock_ignores_machine_load_but_not_kernel_drops() {
 #[test]
 fn short_stalls_warn_if_they_change_a_percentile() {
     let changed = |p99_us, without_us| {
-        let effect = StallEffect { awaited: PropagatedEvent::Write, p99_us, without_us };
-        on_machine(|machine| machine.stall_effects = vec![effect])
+        with(|_, setup| setup.stall_effects.push(StallEffect { latency: "convergence", p99_us, without_us }))
     };
 
     // Two stalls of 0.44 s among 20 writes.
-    let warned = changed(297_000, 1_300);
-    assert_eq!(outcome(&warned), "valid stall");
-    let effect = StallEffect { awaited: PropagatedEvent::Write, p99_us: 297_000, without_us: 1_300 };
-    assert_eq!(warned, only(Problem::ShortStalls(effect)));
-
+    expect![[""]].assert_eq(&described(&[changed(297_000, 1_300)]));
     assert_eq!(outcome(&changed(1_300, 1_300)), VALID);
     // A failure that takes 9 s to detect hardly depends on them.
     assert_eq!(outcome(&changed(9_440_000, 9_000_000)), VALID);
@@ -200,40 +274,34 @@ fn short_stalls_warn_if_they_change_a_percentile() {
 
 #[test]
 fn one_stall_makes_a_run_saturated() {
-    let stall = LongestStall { lasted_us: 5_020_000, phase: "measure", into_phase_us: 7_200_000, others: 0 };
-    let stalled = on_machine(|machine| machine.stall = Some(stall));
-    assert_eq!(outcome(&stalled), "saturated stall");
-    assert_eq!(stalled, only(Problem::Stall { stall, host: None }));
-
-    let during_boot = on_machine(|machine| machine.boot_stall = Some(stall));
-    assert_eq!(outcome(&during_boot), "valid stall");
-    assert_eq!(during_boot, only(Problem::BootStall(stall)));
+    let stalled = |at| {
+        with(|_, setup| {
+            setup
+                .outcome
+                .snapshot
+                .snapshot
+                .stalls
+                .push(Stall { began: second(at), lasted: Duration::from_secs(5) });
+        })
+    };
+    expect![[""]].assert_eq(&described(&[17, 1].map(stalled)));
 }
 
 #[test]
 fn a_busy_machine_warns_above_65_percent_and_saturates_only_programs() {
-    let busy = |fraction| with(|run, _| run.details.usage.machine_busy_fraction = Some(fraction));
-    let expected = |severity, fraction, nodes| {
-        let remedy = Remedy::FewerNodes { fitting_nodes: Some(nodes) };
-        only(Problem::BusyCores { severity, fraction, remedy })
+    let busy = |fraction, on| {
+        with(|run, setup| {
+            run.details.usage.machine_busy_fraction = fraction;
+            setup.settings.push(on);
+        })
     };
-
-    assert_eq!(outcome(&busy(0.65)), VALID);
-    for (fraction, fitting_nodes) in [(0.66, 98), (0.90, 71), (1.0, 64)] {
-        assert_eq!(busy(fraction), expected(Severity::Warning, fraction, fitting_nodes));
-    }
-
-    let programs = with(|run, evidence| {
-        run.details.usage.machine_busy_fraction = Some(0.91);
-        evidence.real_time = Some(RealTimeEvidence { has_programs: true, ..RealTimeEvidence::default() });
-    });
-    assert_eq!(programs, expected(Severity::Delayed, 0.91, 70));
-
-    assert_eq!(outcome(&with(|run, _| run.details.usage.machine_busy_fraction = None)), "valid unknown-load");
-    assert_eq!(
+    expect![[""]].assert_eq(&described(
+        &[Some(0.65), Some(0.66), Some(0.90), Some(1.0), None].map(|fraction| busy(fraction, "on=local")),
+    ));
+    expect![[""]].assert_eq(&described(&[
+        busy(Some(0.91), "on=programs"),
         with(|run, _| run.details.usage.other_cpu_fraction = Some(0.11)),
-        only(Problem::OtherPrograms { fraction: 0.11 })
-    );
+    ]));
 }
 
 #[test]
@@ -268,24 +336,16 @@ fn overload_hint_depends_on_who_used_the_cpu() {
 fn any_swap_in_marks_the_run_saturated() {
     let swapping = with(|run, _| run.details.usage.swapped_in_pages = Some(1));
     assert_eq!(outcome(&swapping), "saturated low-memory");
-    assert_eq!(swapping, only(Problem::Swap { pages: 1, fitting_nodes: None }));
     assert_eq!(outcome(&with(|run, _| run.details.usage.swapped_in_pages = None)), VALID);
 }
 
 #[test]
 fn waiting_for_memory_warns_above_1_percent_and_saturates_above_5() {
     let waiting = |fraction| with(|run, _| run.details.usage.memory_stalled_fraction = fraction);
-    assert_eq!([outcome(&waiting(Some(0.01))), outcome(&waiting(None))], [VALID; 2]);
-    for (fraction, severity) in
-        [(0.02, Severity::Warning), (0.05, Severity::Warning), (0.06, Severity::Delayed)]
-    {
-        let expected = Problem::MemoryWaits { severity, fraction, fitting_nodes: None };
-        assert_eq!(waiting(Some(fraction)), only(expected));
-    }
+    expect![[""]].assert_eq(&described(&[None, Some(0.01), Some(0.02), Some(0.05), Some(0.06)].map(waiting)));
 
     let left = |bytes| with(|run, _| run.details.usage.memory_available_bytes = bytes);
-    assert_eq!(left(Some(1 << 24)), only(Problem::LittleMemory { free_bytes: 1 << 24, used_bytes: 1 << 28 }));
-    assert_eq!([outcome(&left(Some(1 << 26))), outcome(&left(None))], [VALID; 2]);
+    expect![[""]].assert_eq(&described(&[None, Some(1 << 26), Some(1 << 24)].map(left)));
 }
 
 #[test]
@@ -307,98 +367,59 @@ fn memory_pressure_hint_estimates_how_many_nodes_fit() {
 
 #[test]
 fn kernel_drops_warn_from_the_first_and_saturate_above_one_in_a_thousand() {
-    for (dropped, severity) in [(1, Severity::Warning), (100, Severity::Warning), (101, Severity::Delayed)] {
-        let expected = Problem::KernelDrops { severity, dropped, sent: 100_000, fitting_nodes: None };
-        assert_eq!(with(|run, _| run.details.transport.kernel_drops = dropped), only(expected));
-    }
+    let dropping = |dropped| with(|run, _| run.details.transport.kernel_drops = dropped);
+    expect![[""]].assert_eq(&described(&[1, 100, 101, 1_001].map(dropping)));
 }
 
 #[test]
 fn packets_from_outside_the_cluster_cause_a_warning() {
-    assert_eq!(outcome(&with(|_, evidence| evidence.foreign_packets = 0)), VALID);
-    assert_eq!(outcome(&with(|_, evidence| evidence.foreign_packets = 1)), "valid foreign-packets");
+    assert_eq!(outcome(&with(|_, setup| setup.first_node().traffic_counters.foreign_packets = 0)), VALID);
+    assert_eq!(
+        outcome(&with(|_, setup| setup.first_node().traffic_counters.foreign_packets = 1)),
+        "valid foreign-packets"
+    );
 }
 
 #[test]
 fn a_run_with_missing_data_is_invalid() {
-    let changes: [fn(&mut Run, &mut Evidence); 7] = [
-        |_, evidence| evidence.interrupted = true,
-        |run, evidence| {
-            (evidence.interrupted, evidence.booted, run.conditions.measured_seconds) = (true, 0, 0.0);
+    let changes: [fn(&mut Run, &mut Setup); 7] = [
+        |_, setup| setup.outcome.ending = Ending::CutOff,
+        |run, setup| {
+            (setup.outcome.ending, run.details.booted_nodes, run.conditions.measured_seconds) =
+                (Ending::CutOff, 0, 0.0);
         },
-        |_, evidence| evidence.booted = 99,
-        |_, evidence| evidence.lost = 1,
+        |run, _| run.details.booted_nodes = 99,
+        |_, setup| setup.first_node().crashed = true,
         |run, _| run.conditions.measured_seconds = 0.0,
         |run, _| run.details.transport.packets_sent = 0,
         |run, _| run.metrics.set(metric::WRITES, 0),
     ];
-    let problems = [
-        Problem::Interrupted,
-        Problem::Interrupted,
-        Problem::IncompleteBoot { booted: 99, nodes: 100 },
-        Problem::LostNodes { lost: 1, nodes: 100 },
-        Problem::NothingMeasured,
-        Problem::NothingMeasured,
-        Problem::NoWriteIssued { due: 60, rejection: None },
-    ];
-    for (change, problem) in changes.into_iter().zip(problems) {
-        let severity =
-            if matches!(problem, Problem::Interrupted) { Severity::Stopped } else { Severity::Invalid };
-        assert_eq!(problem.severity(), severity, "{problem:?}");
-        assert_eq!(with(change), only(problem));
-    }
+    expect![[""]].assert_eq(&described(&changes.map(with)));
 
-    let idle = with(|run, evidence| {
+    let idle = with(|run, setup| {
         run.metrics.set(metric::WRITES, 0);
-        evidence.has_write_workload = false;
+        setup.settings.clear();
     });
     assert_eq!(outcome(&idle), VALID);
 }
 
 #[test]
 fn each_quality_problem_causes_one_warning() {
-    let changes: [fn(&mut Run, &mut Evidence); 14] = [
+    let changes: [fn(&mut Run, &mut Setup); 12] = [
         |run, _| run.details.transport.uplink_drops = 1,
         |run, _| run.details.transport.downlink_drops = 1,
         |run, _| run.details.transport.send_errors = 1,
         |run, _| run.details.transport.slow_peer_disconnects = 1,
-        |_, evidence| evidence.leaderless = Some(NoLeaderReason::Unexplained),
+        |run, _| run.metrics.set(metric::ELECTIONS, 0),
         |run, _| run.metrics.set(metric::TWO_LEADERS, 1e-6),
         |run, _| run.metrics.set(metric::CONFLICTING_DECISIONS, 1),
-        |_, evidence| evidence.bandwidth_drift = Some(Drift::Bandwidth { change: -0.3 }),
         |run, _| run.metrics.set(metric::UNDELIVERED, 1),
-        |_, evidence| evidence.unsteady_change = Some(0.2),
+        |_, setup| setup.outcome.boot.unsteady_change = Some(0.2),
         |run, _| set_handshake_bytes(run, 51.0),
-        |_, evidence| {
-            evidence.probe_timeout_too_short = Some(ProbeTimeoutTooShort {
-                round_trip_us: 600_000,
-                timeout_us: 500_000,
-                needs_handshake: false,
-            });
-        },
         |run, _| run.metrics.set(metric::KERNEL_TOTAL, 10_101),
         |run, _| run.metrics.set(metric::KERNEL_TOTAL, 9_899),
     ];
-    let problems = [
-        Problem::UplinkDrops { packets: 1 },
-        Problem::DownlinkDrops { packets: 1 },
-        Problem::RefusedPackets { packets: 1 },
-        Problem::SendQueueOverflow { connections: 1, is_by_fault: false },
-        Problem::NoLeader(NoLeaderReason::Unexplained),
-        Problem::TwoLeaders { time_us: 1, cause: SplitBrainCauses::default() },
-        Problem::ConflictingDecisions { slots: 1, cause: SplitBrainCauses::default() },
-        Problem::Drift(Drift::Bandwidth { change: -0.3 }),
-        Problem::NotConverged(MissingEvents { writes: 1, ..MissingEvents::default() }),
-        Problem::UnsteadyTraffic { change: 0.2 },
-        Problem::FirstContacts { fraction: 0.51 },
-        Problem::ShortProbeTimeout { round_trip_us: 600_000, timeout_us: 500_000, needs_handshake: false },
-        Problem::ByteCountMismatch { node_bytes: 10_000, kernel_bytes: 10_101 },
-        Problem::ByteCountMismatch { node_bytes: 10_000, kernel_bytes: 9_899 },
-    ];
-    for (change, problem) in changes.into_iter().zip(problems) {
-        assert_eq!(problem.severity(), Severity::Warning, "{problem:?}");
-        assert_eq!(with(change), only(problem));
-    }
+    expect![[""]].assert_eq(&described(&changes.map(with)));
 
     assert_eq!(outcome(&with(|run, _| run.metrics.set(metric::KERNEL_TOTAL, 10_100))), VALID);
 }
@@ -411,9 +432,11 @@ fn set_handshake_bytes(run: &mut Run, bytes: f64) {
 #[test]
 fn overflow_hint_depends_on_faults() {
     let overflow = |partitioned| {
-        with(|run, evidence| {
+        with(|run, setup| {
             run.details.transport.slow_peer_disconnects = 8;
-            evidence.partitioned = partitioned;
+            if partitioned {
+                setup.add_fault(run, PARTITION);
+            }
         })
     };
     expect![[r#"
@@ -428,34 +451,32 @@ fn overflow_hint_depends_on_faults() {
 #[test]
 fn many_rejected_writes_cause_a_warning_with_the_reason() {
     let rejected = |rejected: u64, writes: u64| {
-        move |run: &mut Run, evidence: &mut Evidence| {
+        move |run: &mut Run, setup: &mut Setup| {
             run.metrics.set(metric::REJECTED_WRITES, rejected);
             run.metrics.set(metric::WRITES, writes);
-            evidence.scheduled_writes = 380;
-            evidence.rejection = (rejected > 0).then_some(RejectReason::Unsupported);
+            setup.scheduled_writes = 380;
+            setup.rejection = (rejected > 0).then_some(RejectReason::Unsupported);
         }
     };
 
     assert_eq!(outcome(&with(rejected(0, 380))), VALID);
     assert_eq!(outcome(&with(rejected(3, 377))), VALID);
 
-    let rejection = RejectReason::Unsupported;
-    assert_eq!(with(rejected(4, 376)), only(Problem::RejectedWrites { rejected: 4, due: 380, rejection }));
-    assert_eq!(with(rejected(380, 0)), only(Problem::NoWriteIssued { due: 380, rejection: Some(rejection) }));
+    expect![[""]].assert_eq(&described(&[with(rejected(4, 376)), with(rejected(380, 0))]));
 }
 
 #[test]
 fn unscheduled_and_unissued_writes_are_told_apart() {
-    let none_due = with(|run, evidence| {
+    let none_due = with(|run, setup| {
         run.metrics.set(metric::WRITES, 0);
-        evidence.scheduled_writes = 0;
+        setup.scheduled_writes = 0;
     });
-    assert_eq!(none_due, only(Problem::NoWriteScheduled));
+    assert_eq!(outcome(&none_due), "invalid nothing-measured");
 
     let none_issued = |rejection| {
-        with(|run, evidence| {
+        with(|run, setup| {
             run.metrics.set(metric::WRITES, 0);
-            evidence.rejection = rejection;
+            setup.rejection = rejection;
         })
     };
     expect![[r#"
@@ -469,12 +490,12 @@ fn unscheduled_and_unissued_writes_are_told_apart() {
 #[test]
 fn a_longer_cool_down_is_only_suggested_if_it_can_help() {
     let missing = |writes, failures, unissued_writes, may_lose_writes| {
-        with(|run, evidence| {
-            run.metrics.set(metric::UNDELIVERED, writes);
-            run.metrics.set(metric::UNISSUED_WRITES, unissued_writes);
-            run.metrics.set(metric::UNDETECTED, failures);
-            evidence.may_lose_writes = may_lose_writes;
-        })
+        let (mut run, setup) = healthy_run();
+        run.metrics.set(metric::UNDELIVERED, writes);
+        run.metrics.set(metric::UNISSUED_WRITES, unissued_writes);
+        run.metrics.set(metric::UNDETECTED, failures);
+        let case = setup.case().derive(|settings| settings.node.subject.may_lose_writes = may_lose_writes);
+        setup.validate(&case.expect("valid settings"), &run)
     };
 
     let verdicts =
@@ -497,35 +518,27 @@ fn a_longer_cool_down_is_only_suggested_if_it_can_help() {
 
 #[test]
 fn handshake_overhead_is_reported_with_its_cause() {
-    for (cause, expected) in [
-        (HandshakeCause::FirstContacts, Problem::FirstContacts { fraction: 0.8 }),
-        (
-            HandshakeCause::ToDeadNodes { dials: 918, failed: 569 },
-            Problem::DialsToDeadNodes { fraction: 0.8, dials: 918, failed: 569 },
-        ),
-        (HandshakeCause::Repeated, Problem::RepeatedHandshakes { fraction: 0.8 }),
-    ] {
-        let verdict = with(|run, evidence| {
+    let dialing = |failures| {
+        with(|run, _| {
             set_handshake_bytes(run, 80.0);
-            evidence.handshakes = Some(cause);
-        });
-        assert_eq!(verdict, only(expected));
-    }
+            run.metrics.set(metric::FAILURES, failures);
+            run.details.transport.dials = 918;
+            run.details.transport.handshakes_failed = 569;
+        })
+    };
+    expect![[""]].assert_eq(&described(&[1, 0].map(dialing)));
 }
 
 #[test]
 fn the_warning_explains_two_leaders() {
     let two_leaders = |cause| {
-        with(|run, evidence| {
+        with(|run, setup| {
             run.metrics.set(metric::TWO_LEADERS, 9.0);
-            evidence.two_leaders = cause;
+            run.details.joined_nodes = 1;
+            setup.add_fault(run, cause);
         })
     };
-    let causes = [
-        SplitBrainCauses { skewed: true, joined_during_partition: false },
-        SplitBrainCauses { skewed: false, joined_during_partition: true },
-        SplitBrainCauses::default(),
-    ];
+    let causes = ["fault=[{at='1s', kind='skew', nodes=5, for='5s', drift=0.5}]", PARTITION, "fault=[]"];
 
     expect![[r#"
         There was more than one leader for a total of 9.00 s.
@@ -541,14 +554,14 @@ fn the_warning_explains_two_leaders() {
 
 #[test]
 fn the_machine_does_not_matter_in_virtual_time() {
-    assert_eq!(outcome(&with(|_, evidence| evidence.real_time = None)), VALID);
+    assert_eq!(outcome(&with(|_, setup| setup.settings.push("on=sim"))), VALID);
 }
 
 #[test]
 fn simulated_nodes_without_a_cpu_limit_must_not_be_too_busy() {
     let simulated = |packets_per_second, cpu_drops| {
-        outcome(&with(|run, evidence| {
-            (run.conditions.clock, evidence.real_time) = (None, None);
+        outcome(&with(|run, setup| {
+            setup.settings.push("on=sim");
             run.details.transport.packets_per_second_max = packets_per_second;
             run.details.transport.cpu_drops = cpu_drops;
         }))
@@ -572,9 +585,7 @@ fn long_queues_are_explained() {
     };
 
     assert_eq!(outcome(&warnings(3.0, 0)), VALID);
-    let members = QueueDepth { mean: 140.0, max: 300 };
-    assert_eq!(warnings(140.0, 0), only(Problem::WritesBehindMembers { members }));
-    assert_eq!(warnings(3.0, 7), only(Problem::LongQueues { warnings: 7, depth_max: 200, dropped: 0 }));
+    expect![[""]].assert_eq(&described(&[warnings(140.0, 0), warnings(3.0, 7)]));
 }
 
 #[test]
@@ -590,7 +601,7 @@ fn throttling_warns_above_1_percent_of_the_periods_and_saturates_above_10() {
 
 /// Validates a healthy run on hosts a, b and c after applying `change` to b.
 fn on_host_b(change: impl FnOnce(&mut AgentResult)) -> Verdict {
-    with(|run, evidence| {
+    with(|run, setup| {
         let agent = |name: &str| AgentResult {
             name: name.into(),
             nodes: 30,
@@ -600,8 +611,7 @@ fn on_host_b(change: impl FnOnce(&mut AgentResult)) -> Verdict {
         let mut agents = ["a", "b", "c"].map(agent);
         change(&mut agents[1]);
         run.details.fleet = Some(FleetResult { agents: agents.into(), ..FleetResult::default() });
-        evidence.real_time =
-            Some(RealTimeEvidence { has_hosts: true, real_loss_max: 0.001, ..RealTimeEvidence::default() });
+        setup.settings.push("on=fleet");
     })
 }
 
@@ -631,7 +641,7 @@ fn one_slow_host_saturates_the_run_and_is_named() {
 
 #[test]
 fn verdict_names_the_worst_host_and_others_of_equal_severity() {
-    let verdict = with(|run, evidence| {
+    let verdict = with(|run, setup| {
         let agents =
             [("a", 150_000), ("b", 300_000), ("c", 30_000), ("d", 200_000)].map(|(name, p99)| AgentResult {
                 name: name.into(),
@@ -640,8 +650,7 @@ fn verdict_names_the_worst_host_and_others_of_equal_severity() {
                 ..AgentResult::default()
             });
         run.details.fleet = Some(FleetResult { agents: agents.into(), ..FleetResult::default() });
-        evidence.real_time =
-            Some(RealTimeEvidence { has_hosts: true, real_loss_max: 0.001, ..RealTimeEvidence::default() });
+        setup.settings.push("on=fleet");
     });
 
     expect![[r#"
@@ -695,24 +704,22 @@ fn real_packet_loss_names_the_host_and_invalidates_the_run() {
 /// loses about 6.
 #[test]
 fn equal_loss_of_many_hosts_blames_none_of_them() {
-    for (more_lost, real_loss_max, severity) in
-        [(0, 0.001, Severity::Warning), (6, 0.001, Severity::Invalid), (6, 0.005, Severity::Warning)]
+    for (more_lost, limit, status) in
+        [(0, None, "valid"), (6, None, "invalid"), (6, Some("network.real_loss_max=0.005"), "valid")]
     {
-        let mut total = None;
-        let verdict = with(|run, evidence| {
+        let verdict = with(|run, setup| {
             let mut agents = Vec::new();
             for (lost, hosts) in (more_lost..).zip([7, 13, 13, 9, 5, 2, 1]) {
                 let mut loss = NetworkLoss::default();
                 loss.incoming.add(4_000, 4_000 - lost);
                 agents.extend(vec![AgentResult { loss: Some(loss), ..AgentResult::default() }; hosts]);
             }
-            total = FleetResult::total_loss(&agents);
             run.details.fleet = Some(FleetResult { agents, ..FleetResult::default() });
-            evidence.real_time = Some(RealTimeEvidence { real_loss_max, ..RealTimeEvidence::default() });
+            setup.settings.extend(limit);
         });
 
-        let packets = total.expect("the agents measured their loss");
-        assert_eq!(verdict, only(Problem::NetworkLoss { severity, host: None, packets }));
+        assert_eq!(outcome(&verdict), format!("{status} network-loss"));
+        assert!(verdict.warnings[0].text.contains("between the hosts"));
     }
 }
 
@@ -731,4 +738,17 @@ fn latency_below_the_clock_uncertainty_is_untrusted() {
         });
         assert_eq!(outcome(&verdict), expected);
     }
+}
+
+#[test]
+fn nodes_that_joined_late_vote_until_they_leave() {
+    let (_, mut setup) = healthy_run();
+    setup.settings.push("cluster.nodes=4");
+    let reason = |crashed: u64, joined: u64, left: u64| {
+        let details = Details { joined_nodes: joined, departed_nodes: left, ..Details::default() };
+        agreement::leaderless_reason(&setup.case(), 4 + joined - left - crashed, &details)
+    };
+
+    assert_eq!([reason(1, 4, 4), reason(2, 4, 3)], [""; 2]);
+    assert!(reason(2, 4, 4).ends_with("only 2 of 4 members were up"));
 }

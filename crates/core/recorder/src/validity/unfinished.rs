@@ -1,29 +1,124 @@
 //! Events that had not reached all nodes when the run ended.
 
-use rumormill_results::{MissingEvents, Problem, Run, Verdict, metric};
+use rumormill_protocol::units::count;
+use rumormill_results::{Problem, Run, Severity::Warning, metric};
 
-use super::Evidence;
+use super::Facts;
 
-pub(super) fn validate(verdict: &mut Verdict, run: &Run, evidence: &Evidence) {
-    let missing = |metric| run.samples(metric).missing;
-    // Without any leader, no node could follow one.
-    let has_led = evidence.leaderless.is_none();
-    let events = MissingEvents {
-        writes: run.metrics.count(metric::UNDELIVERED),
-        unissued_writes: run.metrics.count(metric::UNISSUED_WRITES),
-        failures: run.metrics.count(metric::UNDETECTED),
-        joins_and_leaves: missing(metric::JOIN_PROPAGATION).max(missing(metric::JOIN_DISCOVERY))
-            + missing(metric::LEAVE_PROPAGATION),
-        restarts: missing(metric::RESTART_MISSING),
-        nodes_without_data: run.details.nodes_still_behind,
-        slots: missing(metric::DECISION),
-        slots_without_majority: run.details.slots_without_majority,
-        nodes_without_leader: if has_led { run.details.nodes_without_leader } else { 0 },
-        false_positive_entries: run.details.membership.false_positive_entries,
-        may_lose_writes: evidence.may_lose_writes,
-    };
+/// The events of one kind that are missing.
+struct Missing {
+    number: u64,
+    /// Describes one of them, and several.
+    phrases: [&'static str; 2],
+    /// Whether they turn some latencies into lower bounds.
+    is_timed: bool,
+    /// Whether a longer run could complete some of them.
+    may_arrive: bool,
+    hint: Option<&'static str>,
+}
 
-    if !events.is_empty() {
-        verdict.add(Problem::NotConverged(events));
+impl Missing {
+    const fn new(number: u64, singular: &'static str, plural: &'static str) -> Self {
+        Self { number, phrases: [singular, plural], is_timed: true, may_arrive: true, hint: None }
     }
+
+    fn failures(run: &Run) -> Self {
+        Self::new(
+            run.metrics.count(metric::UNDETECTED),
+            "failure had not been detected by all nodes",
+            "failures had not been detected by all nodes",
+        )
+    }
+
+    const fn untimed(self) -> Self {
+        Self { is_timed: false, ..self }
+    }
+
+    /// Explains why `number` of the events will never complete.
+    fn hopeless(self, number: u64, hint: &'static str) -> Self {
+        Self { may_arrive: number != self.number, hint: (number > 0).then_some(hint), ..self }
+    }
+}
+
+pub(super) fn events(facts @ Facts { run, end, .. }: &Facts<'_>) -> Option<Problem> {
+    let missing = |metric| run.samples(metric).missing;
+    let writes = run.metrics.count(metric::UNDELIVERED);
+    let lost_writes = if end.case.subject().may_lose_writes { writes } else { 0 };
+    let unissued = run.metrics.count(metric::UNISSUED_WRITES);
+    let joins = missing(metric::JOIN_PROPAGATION).max(missing(metric::JOIN_DISCOVERY));
+    // Without any leader, no node could follow one.
+    let strays = if facts.is_leaderless() { 0 } else { run.details.nodes_without_leader };
+
+    let kinds = vec![
+        Missing::new(writes, "write had not reached all nodes", "writes had not reached all nodes")
+            .hopeless(lost_writes, "This protocol may never deliver writes that a node missed."),
+        Missing::new(unissued, "scheduled write had not been issued", "scheduled writes had not been issued")
+            .untimed()
+            .hopeless(unissued, "The writers were down or stalled."),
+        Missing::failures(run),
+        Missing::new(
+            joins + missing(metric::LEAVE_PROPAGATION),
+            "join or leave had not reached all nodes",
+            "joins and leaves had not reached all nodes",
+        ),
+        Missing::new(
+            missing(metric::RESTART_MISSING),
+            "restarted node was still missing",
+            "restarted nodes were still missing",
+        ),
+        Missing::new(
+            run.details.nodes_still_behind,
+            "new or returning node had not caught up",
+            "new or returning nodes had not caught up",
+        ),
+        Missing::new(
+            missing(metric::DECISION),
+            "slot had not been decided by all nodes",
+            "slots had not been decided by all nodes",
+        )
+        .hopeless(
+            run.details.slots_without_majority,
+            "Nodes cannot agree on a value while most of them are down.",
+        ),
+        Missing::new(strays, "live node followed no leader", "live nodes followed no leader").untimed(),
+        Missing::new(
+            run.details.membership.false_positive_entries,
+            "live node was considered dead by another",
+            "membership entries still listed a live node as dead",
+        )
+        .untimed(),
+    ];
+    not_converged(facts, kinds)
+}
+
+pub(super) fn failures(facts: &Facts<'_>) -> Option<Problem> {
+    not_converged(facts, vec![Missing::failures(facts.run)])
+}
+
+fn not_converged(facts: &Facts<'_>, mut kinds: Vec<Missing>) -> Option<Problem> {
+    kinds.retain(|kind| kind.number > 0);
+    // A user who interrupts a run knows that it was unfinished.
+    if kinds.is_empty() || facts.end.is_interrupted {
+        return None;
+    }
+
+    let phrases = kinds.iter().map(|&Missing { number, phrases: [singular, plural], .. }| match number {
+        1 => format!("one {singular}"),
+        _ => format!("{} {plural}", count(number)),
+    });
+    let mut text = format!("When the run ended, {}.", Vec::from_iter(phrases).join(", "));
+    if kinds.iter().any(|kind| kind.is_timed) {
+        text += " The affected latencies are lower bounds (marked >).";
+    }
+
+    text.extend(kinds.iter().filter_map(|kind| kind.hint).map(|hint| format!(" {hint}")));
+    if kinds.iter().any(|kind| kind.may_arrive) {
+        text += if kinds.iter().any(|kind| kind.hint.is_some()) {
+            " For the rest, increase"
+        } else {
+            " Increase"
+        };
+        text += " phases.cool_down, or check whether faults, loss or key expiry prevent convergence.";
+    }
+    Some(Problem::new(Warning, "not-converged", text))
 }

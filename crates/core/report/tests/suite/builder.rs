@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use rumormill_report::{Detail, Layout, export::junit};
 use rumormill_results::{
-    Histograms, Problem, Remedy, Report, Run, Severity, Status,
-    Status::{Fail, Invalid, Pass},
-    Summary, Threshold, Value, check_selector, metric,
+    Histograms, Problem, Report, Run, Severity,
+    Status::{self, Fail, Invalid, Pass},
+    Summary, Threshold, Value, check_selector, code, metric,
 };
 
 use crate::support::{
-    BUSY, OVERFLOW, SATURATED, Synthetic, column, evaluate, file, named, plan, render, report, row, run,
+    Synthetic, busy, column, evaluate, file, named, overflow, plan, render, report, row, run, saturated,
 };
 
 /// A metric of the first row.
@@ -38,7 +38,7 @@ fn error_counts_are_summed_even_over_invalid_runs() {
     };
 
     let names = ["undelivered", "lost-keys", "diverged", "false-positives"];
-    for last in [errors(2), errors(2).problem(SATURATED)] {
+    for last in [errors(2), errors(2).problem(saturated())] {
         let report = report(&[errors(1), errors(0), last]);
         assert_eq!(names.map(|name| value(&report, name).number), [3.0, 6.0, 9.0, 12.0]);
         assert_eq!(names.map(|name| value(&report, name).stddev), [None; 4]);
@@ -51,7 +51,7 @@ fn error_counts_are_summed_even_over_invalid_runs() {
 #[test]
 fn other_metrics_have_the_mean_and_standard_deviation_of_the_valid_runs() {
     let mut runs = Vec::from([100.0, 400.0, 900.0, 200.0].map(|bandwidth| run("delta", bandwidth)));
-    runs.push(run("delta", 9_000.0).problem(SATURATED));
+    runs.push(run("delta", 9_000.0).problem(saturated()));
 
     let all = report(&runs);
     let bandwidth = value(&all, "bandwidth-mean");
@@ -70,7 +70,7 @@ fn a_row_describes_its_finished_runs_or_else_the_longest_stopped_one() {
     let stopped = |bandwidth, seconds| {
         run("delta", bandwidth)
             .with(|run| run.conditions.measured_seconds = seconds)
-            .problem(Problem::Interrupted)
+            .problem(Problem::interrupted())
     };
     for (runs, bandwidth, seconds) in [
         ([stopped(900.0, 0.1), run("delta", 100.0), run("delta", 200.0)], 150.0, 30.0),
@@ -147,12 +147,12 @@ fn a_row_that_lost_data_fell_behind_or_is_invalid_has_no_ratio_and_no_headline()
         |variant| variant.metrics.set(metric::REJECTED_WRITES, 1),
         |variant| variant.metrics.set(metric::LOST_KEYS, 1),
         |variant| variant.metrics.set(metric::DIVERGED, 1),
-        |variant| variant.verdict.add(Problem::SyncBehind { fraction: 0.5 }),
-        |variant| variant.verdict.add(SATURATED),
-        |variant| variant.verdict.add(BUSY),
+        |variant| variant.verdict.add(behind(0.5)),
+        |variant| variant.verdict.add(saturated()),
+        |variant| variant.verdict.add(busy()),
     ];
 
-    let healthy = [run("full", 800.0).problem(OVERFLOW), run("digest", 100.0), run("delta", 200.0)];
+    let healthy = [run("full", 800.0).problem(overflow(1)), run("digest", 100.0), run("delta", 200.0)];
     for (number, defect) in defects.into_iter().enumerate() {
         for (affected, expected, headline) in [
             (0, [None, Some(0.5), Some(1.0)], None),
@@ -190,7 +190,7 @@ fn thresholds_apply_to_the_aggregate() {
         );
     }
 
-    let summary = evaluate(&[run("delta", 1.0).problem(SATURATED)], "bandwidth < 1kB/s").summary;
+    let summary = evaluate(&[run("delta", 1.0).problem(saturated())], "bandwidth < 1kB/s").summary;
     assert_eq!((summary.status, summary.thresholds[0].passed), (Invalid, false));
 }
 
@@ -203,9 +203,8 @@ fn a_latency_with_scheduling_delay_is_marked_but_counts() {
             variant.metrics.set(metric::CONVERGENCE, Duration::from_micros(p50));
         })
     };
-    let remedy = Remedy::FewerNodes { fitting_nodes: None };
     let delay =
-        Problem::DelayedTimes { severity: Severity::Warning, delay_us: 70_000, lag_p99_us: 8_000, remedy };
+        Problem { delay_us: Some(70_000), ..Problem::new(Severity::Warning, "scheduling-delay", "Late.") };
     let runs = [latency(10_000), latency(90_000).problem(delay)];
 
     let mean = value(&report(&runs), "convergence-p50");
@@ -243,17 +242,16 @@ fn a_selector_that_matches_no_row_is_rejected() {
 
 #[test]
 fn each_warning_appears_once_in_every_output_and_marks_its_rows() {
-    let behind = |fraction| Problem::SyncBehind { fraction };
     let report = report(&[
         run("full", 1.0).problem(behind(0.5)),
         run("full", 1.0).problem(behind(0.6)),
         run("digest", 1.0),
-        run("digest", 1.0).problem(behind(0.5)).problem(SATURATED),
+        run("digest", 1.0).problem(behind(0.5)).problem(saturated()),
         run("delta", 1.0),
         run("delta", 1.0),
     ]);
 
-    let lag = SATURATED.code();
+    let lag = saturated().code;
     let warnings = report.summary.warnings.iter();
     let warnings: Vec<_> = warnings
         .map(|warning| (&*warning.code, warning.invalidates, warning.text_varies, warning.rows.join(" ")))
@@ -323,7 +321,7 @@ fn missing_and_failed_runs_invalidate_only_their_rows() {
 
     let table = file(&report, "summary.csv");
     assert_eq!(column(&table, "bandwidth-mean"), ["100", "100", ""]);
-    assert_eq!(column(&table, "warnings"), [Problem::MissingVariant.code(), "", Problem::RunFailed.code()]);
+    assert_eq!(column(&table, "warnings"), [Problem::not_started().code, "", Problem::run_failed().code]);
     assert_eq!(column(&file(&report, "runs.csv"), "status"), ["STOPPED", "OK", "OK", "OK", "INVALID"]);
 }
 
@@ -334,7 +332,7 @@ fn the_order_in_which_runs_finish_does_not_matter() {
         run(if number <= 3 { "full" } else { "delta" }, 0.1 * number as f64)
             .writes(&[(10, 100 * number)])
             .with(|variant| variant.conditions.measured_seconds += number as f64)
-            .problem(Problem::SendQueueOverflow { connections: number, is_by_fault: false })
+            .problem(overflow(number))
     });
 
     let expected = report(&runs);
@@ -352,4 +350,8 @@ fn the_order_in_which_runs_finish_does_not_matter() {
             .expect("a summary"),
         expected.summary
     );
+}
+
+fn behind(fraction: f64) -> Problem {
+    Problem::new(Severity::Warning, code::SYNC_BEHIND, format!("Only {fraction} of the rounds took place."))
 }

@@ -3,7 +3,7 @@
 use rumormill_report::chart::Plot;
 use rumormill_results::{Run, SeriesInterval, TimeSeries, format::distinct, metric};
 
-use crate::support::{SATURATED, Synthetic, file, named, report, run};
+use crate::support::{Synthetic, file, named, report, run, saturated};
 
 fn html(runs: &[Run]) -> String {
     file(&report(runs), "report.html")
@@ -152,7 +152,7 @@ fn the_best_settings_are_the_pareto_front_of_the_valid_and_finished_runs() {
         trade("node.fanout=3", 300.0, 5.0),
         trade("node.fanout=4", 200.0, 5.0),
         trade("node.fanout=5", 400.0, 2.0),
-        trade("node.fanout=6", 1.0, 1.0).problem(SATURATED),
+        trade("node.fanout=6", 1.0, 1.0).problem(saturated()),
     ];
     runs[2].conditions.settings.clear();
 

@@ -19,7 +19,7 @@ use rumormill_results::{
 use rumormill_scenario::FaultKind;
 use serde_json::Value;
 
-use crate::support::{OVERFLOW, Synthetic, column, evaluate, file, histogram, render, report, run};
+use crate::support::{Synthetic, column, evaluate, file, histogram, overflow, render, report, run};
 
 type Files = BTreeMap<String, Vec<u8>>;
 
@@ -76,7 +76,7 @@ fn add_samples(variant: &mut Run, samples: usize) {
 
 /// A run with data for every file, and a time series of this length.
 fn recorded(name: &str, samples: usize) -> Run {
-    let mut run = run(name, 1_234.5).problem(OVERFLOW);
+    let mut run = run(name, 1_234.5).problem(overflow(1));
     run.labels.scenario = HOSTILE.into();
     run.origin.scenario_toml = "# </script><b onload>\n[network]\nlatency = \"300ms\"".into();
 

@@ -5,7 +5,7 @@ use rumormill_results::{Difference, FaultReport, FleetResult, NotChecked, Run, m
 use rumormill_scenario::FaultKind;
 
 use crate::support::{
-    BUSY, SATURATED, Synthetic, collect, evaluate, histogram, named, render, report, row, run,
+    Synthetic, busy, collect, evaluate, histogram, named, render, report, row, run, saturated,
 };
 
 fn summary(runs: &[Run]) -> String {
@@ -19,7 +19,7 @@ fn all_metrics(runs: &[Run]) -> String {
 #[test]
 fn a_busy_machine_invalidates_latencies_and_a_saturated_one_all_metrics() {
     let [full, digest, delta] = ["full", "digest", "delta"].map(|name| run(name, 500.0).writes(&[(30, 800)]));
-    let text = summary(&[full.problem(SATURATED), digest.problem(BUSY), delta]);
+    let text = summary(&[full.problem(saturated()), digest.problem(busy()), delta]);
     assert_eq!(row(&text, "full [1]"), ["500 B/s !", "–", "800 µs !", "800 µs !", "INVALID"]);
     assert_eq!(row(&text, "digest [1]"), ["500 B/s", "–", "800 µs !", "800 µs !", "INVALID"]);
     assert_eq!(row(&text, "delta"), ["500 B/s", "1.00×", "800 µs", "800 µs", "–"]);
@@ -87,7 +87,7 @@ fn a_wide_table_stays_whole_and_keeps_the_metrics_with_thresholds() {
             .writes(&[(1_000, 800)])
             .with(|run| run.metrics.set(metric::BANDWIDTH_NODE_P99, 1.0))
             .at("cluster.nodes=1000, node.preset=memberlist-lan"),
-        run("full", 84_200.0).problem(SATURATED).at("cluster.nodes=10, node.preset=lan"),
+        run("full", 84_200.0).problem(saturated()).at("cluster.nodes=10, node.preset=lan"),
     ];
     let text = render(&evaluate(&runs, "bandwidth-node-p99 < 1kB/s"), Detail::Summary);
     assert!(text.contains("  bandwidth-node"), "a metric with a threshold has a column: {text}");
@@ -186,5 +186,5 @@ fn differences_between_backends_are_shown_with_their_tolerances() {
     ] {
         assert_eq!(row(&text, &named(name).label()), cells);
     }
-    assert!(table(run("local", 2_000.0).problem(SATURATED)).contains("+1.00% !"));
+    assert!(table(run("local", 2_000.0).problem(saturated())).contains("+1.00% !"));
 }

@@ -4,21 +4,33 @@ use std::time::Duration;
 
 use rumormill_report::{Detail, Layout, summary_files, terminal};
 use rumormill_results::{
-    CensoredHistogram, Conditions, Histogram, Invocation, Metric, Problem, RatioVariants, Remedy, Report,
-    Run, Severity, SummaryBuilder, Threshold, metric,
+    CensoredHistogram, Conditions, Histogram, Invocation, Metric, Problem, RatioVariants, Report, Run,
+    Severity, SummaryBuilder, Threshold, metric,
 };
 use rumormill_scenario::BackendKind;
 
 /// A warning that affects neither the status nor the ratios.
-pub(crate) const OVERFLOW: Problem = Problem::SendQueueOverflow { connections: 1, is_by_fault: false };
-/// Invalidates all metrics.
-pub(crate) const SATURATED: Problem =
-    Problem::Lag { severity: Severity::Saturated, p99_us: 180_000, changes_bytes: true, remedy: REMEDY };
-/// Invalidates only the latencies.
-pub(crate) const BUSY: Problem =
-    Problem::BusyCores { severity: Severity::Delayed, fraction: 1.0, remedy: REMEDY };
+pub(crate) fn overflow(connections: u64) -> Problem {
+    let text = format!(
+        "{connections} connections were closed because their send queues overflowed. Reduce the state size \
+         or sync less often."
+    );
+    Problem::new(Severity::Warning, "send-queue-overflow", text)
+}
 
-const REMEDY: Remedy = Remedy::FewerNodes { fitting_nodes: None };
+/// Invalidates all metrics.
+pub(crate) fn saturated() -> Problem {
+    let text = "Scheduler lag was 180 ms (p99), so both latency and bandwidth depend on this machine. Run \
+                fewer nodes.";
+    Problem::new(Severity::Saturated, "cpu-overload", text)
+}
+
+/// Invalidates only the latencies.
+pub(crate) fn busy() -> Problem {
+    let text =
+        "The machine's CPU utilization was 100%, which leaves no headroom for bursts. Run fewer nodes.";
+    Problem::new(Severity::Delayed, "cpu-overload", text)
+}
 
 /// A valid run in which each node sends `bandwidth` B/s and 2% of the state changes per second.
 pub(crate) fn run(name: &str, bandwidth: f64) -> Run {

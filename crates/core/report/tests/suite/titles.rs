@@ -3,7 +3,7 @@
 use rumormill_report::{Detail, Layout};
 use rumormill_results::{Problem, Report, Run, metric};
 
-use crate::support::{SATURATED, Synthetic, evaluate, render, report, run};
+use crate::support::{Synthetic, evaluate, render, report, run, saturated};
 
 fn title(report: &Report) -> String {
     Layout::new(report, Detail::Summary).title
@@ -23,11 +23,11 @@ fn a_run_has_a_confident_title_only_if_nothing_went_wrong() {
         (plain(), answer.clone()),
         (lossy, format!("{answer}, but ends with 1 undelivered write")),
         (run("delta", 500.0).unfinished_write(9), format!("{answer} (some figures are lower bounds)")),
-        (plain().problem(SATURATED), "Invalid result for delta on 100 nodes (synthetic)".to_owned()),
+        (plain().problem(saturated()), "Invalid result for delta on 100 nodes (synthetic)".to_owned()),
     ] {
         assert_eq!(title(&report(&[run])), expected);
     }
-    assert!(title(&report(&[plain().problem(Problem::Interrupted)])).starts_with("Stopped early"));
+    assert!(title(&report(&[plain().problem(Problem::interrupted())])).starts_with("Stopped early"));
 }
 
 #[test]

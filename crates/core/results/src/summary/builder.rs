@@ -8,9 +8,8 @@ use std::{
 use super::aggregate::{MergedHistograms, aggregate};
 use crate::{
     CheapestPassing, Difference, Headline, Histograms, Invocation, Metric, Metrics, Point, Problem,
-    RatioMetric, Report, Row, Run, RunEntry, Setup, Status, Summary, Threshold, Verdict, VerdictStatus,
-    is_sync_behind, mean, merge_warnings, metric,
-    warning::{SEVERE_ERROR, is_dead_data, is_edge_effect},
+    RatioMetric, Report, Row, Run, RunEntry, Setup, Status, Summary, Threshold, Verdict, VerdictStatus, code,
+    mean, merge_warnings, metric, warning::SEVERE_ERROR,
 };
 
 /// The variants that ratios refer to.
@@ -95,7 +94,7 @@ impl SummaryBuilder {
             rows[row].runs.push(runs.len());
             runs.push(RunData {
                 row,
-                verdict: Verdict::from_iter([Problem::MissingVariant]),
+                verdict: Verdict::from_iter([Problem::not_started()]),
                 metrics: None,
                 coverage: 0.0,
             });
@@ -167,7 +166,7 @@ impl SummaryBuilder {
 
     /// Records that the run with this index ended with an error instead of a result.
     pub fn add_failure(&mut self, index: usize) {
-        self.runs[index].verdict = Verdict::from_iter([Problem::RunFailed]);
+        self.runs[index].verdict = Verdict::from_iter([Problem::run_failed()]);
     }
 
     /// Records how rows on different backends differ.
@@ -278,7 +277,9 @@ impl SummaryBuilder {
         let row = &rows[index];
         row.status.is_valid()
             && self.rows[index].values_error < SEVERE_ERROR
-            && !row.warnings.iter().any(|code| is_sync_behind(code) || is_edge_effect(code))
+            && !row.warnings.iter().any(|code| {
+                [code::SYNC_BEHIND, code::LATE_DELIVERIES, code::WARM_UP_DELIVERIES].contains(&code.as_str())
+            })
             && !row.metrics.has_lost_data()
     }
 
@@ -327,7 +328,7 @@ impl SummaryBuilder {
         let mut warnings = rows[numerator].warnings.iter().chain(&rows[denominator].warnings);
         if !self.is_fit(rows, numerator)
             || !self.is_fit(rows, denominator)
-            || warnings.any(|code| is_dead_data(code))
+            || warnings.any(|code| code == code::DEAD_DATA)
         {
             return None;
         }

@@ -5,7 +5,7 @@ use std::fmt;
 use rumormill_protocol::{Error, Unit, units};
 use serde::{Deserialize, Serialize};
 
-use crate::{Metrics, Point, Row, Selector, Status, Threshold, Value, warning::is_clock_uncertainty};
+use crate::{Metrics, Point, Row, Selector, Status, Threshold, Value, code};
 
 /// A threshold's outcome across all rows that it applies to.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -126,7 +126,7 @@ pub(crate) fn evaluate(threshold: &Threshold, all: &[Threshold], rows: &mut [Row
         let value = row.metrics.get(metric);
         // A latency that is only marked for scheduling delay is still what the nodes experienced.
         let accepts_marks =
-            row.status != Status::Invalid && !row.warnings.iter().any(|code| is_clock_uncertainty(code));
+            row.status != Status::Invalid && !row.warnings.iter().any(|code| code == code::CLOCK_UNCERTAINTY);
         let passed = value.is_some_and(|value| {
             (accepts_marks || !value.is_invalid) && threshold.accepts(value.number, value.is_lower_bound)
         });

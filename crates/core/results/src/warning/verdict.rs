@@ -80,31 +80,27 @@ impl VerdictStatus {
 impl FromIterator<Problem> for Verdict {
     fn from_iter<P: IntoIterator<Item = Problem>>(problems: P) -> Self {
         let mut verdict = Self::default();
-        for problem in problems {
-            verdict.add(problem);
-        }
+        verdict.extend(problems);
         verdict
+    }
+}
+
+impl Extend<Problem> for Verdict {
+    fn extend<P: IntoIterator<Item = Problem>>(&mut self, problems: P) {
+        problems.into_iter().for_each(|problem| self.add(problem));
     }
 }
 
 impl Verdict {
     /// Adds a problem. The verdict is as bad as the worst one.
     pub fn add(&mut self, problem: Problem) {
-        let severity = problem.severity();
-        let delay_us = match problem {
-            Problem::DelayedTimes { delay_us, .. } => Some(delay_us),
-            _ => None,
-        };
-
+        let Problem { severity, code, text, ends_run, delay_us } = problem;
         self.worsen(severity.status(), severity == Severity::Delayed, delay_us);
-        self.unfinished |= problem.is_unfinished();
+        self.unfinished |= ends_run;
 
         let invalidates = severity.status().is_distorted();
         let position = if invalidates { self.reasons().count() } else { self.warnings.len() };
-        self.warnings.insert(
-            position,
-            Diagnostic { code: problem.code().to_owned(), text: problem.to_string(), invalidates },
-        );
+        self.warnings.insert(position, Diagnostic { code: code.to_owned(), text, invalidates });
     }
 
     /// Merges in the verdict of another phase or run, skipping problems that are already present.
@@ -115,6 +111,11 @@ impl Verdict {
         later.warnings.retain(|new| !self.warnings.iter().any(|known| known.is_like(new)));
         self.warnings.append(&mut later.warnings);
         self.warnings.sort_by_key(|warning| !warning.invalidates);
+    }
+
+    /// Whether some problem has this code.
+    pub fn has(&self, code: &str) -> bool {
+        self.warnings.iter().any(|warning| warning.code == code)
     }
 
     /// The problems that make the run invalid.
@@ -151,7 +152,7 @@ mod tests {
     use super::*;
 
     fn drops(severity: Severity) -> Problem {
-        Problem::KernelDrops { severity, dropped: 1, sent: 100, fitting_nodes: None }
+        Problem::new(severity, "kernel-drops", "Packets were dropped.")
     }
 
     #[test]
@@ -160,9 +161,9 @@ mod tests {
         let saturated = || drops(Severity::Saturated);
         assert_eq!(status(vec![drops(Severity::Warning)]), VerdictStatus::Valid);
         assert_eq!(status(vec![saturated(), drops(Severity::Warning)]), VerdictStatus::Saturated);
-        assert_eq!(status(vec![Problem::Interrupted, drops(Severity::Warning)]), VerdictStatus::Stopped);
-        assert_eq!(status(vec![Problem::Interrupted, saturated()]), VerdictStatus::Saturated);
-        assert_eq!(status(vec![Problem::RunFailed, saturated()]), VerdictStatus::Invalid);
+        assert_eq!(status(vec![Problem::interrupted(), drops(Severity::Warning)]), VerdictStatus::Stopped);
+        assert_eq!(status(vec![Problem::interrupted(), saturated()]), VerdictStatus::Saturated);
+        assert_eq!(status(vec![Problem::run_failed(), saturated()]), VerdictStatus::Invalid);
     }
 
     #[test]
@@ -177,27 +178,29 @@ mod tests {
         assert_eq!(trusted(&[&delayed, &delayed]), [true, false, true]);
         assert_eq!(trusted(&[&delayed, &lossy]), [false, false, true]);
         assert_eq!(trusted(&[&lossy, &delayed]), [false, false, true]);
-        assert_eq!(trusted(&[&Problem::Interrupted]), [true, true, true]);
-        assert_eq!(trusted(&[&Problem::Interrupted, &delayed]), [true, false, true]);
-        assert_eq!(trusted(&[&Problem::RunFailed, &delayed]), [false, false, false]);
+        assert_eq!(trusted(&[&Problem::interrupted()]), [true, true, true]);
+        assert_eq!(trusted(&[&Problem::interrupted(), &delayed]), [true, false, true]);
+        assert_eq!(trusted(&[&Problem::run_failed(), &delayed]), [false, false, false]);
     }
 
     #[test]
     fn a_warning_never_hides_a_reason_with_the_same_code() {
-        let warning = Problem::FirstContacts { fraction: 0.3 };
-        let reason = Problem::IncompleteBoot { booted: 9, nodes: 10 };
-        assert_eq!(warning.code(), reason.code());
+        let warning = drops(Severity::Warning);
+        let reason = drops(Severity::Invalid);
 
         let mut verdict = Verdict::from_iter([warning.clone()]);
-        verdict.merge(Verdict::from_iter([reason.clone(), Problem::FirstContacts { fraction: 0.8 }]));
+        verdict.merge(Verdict::from_iter([
+            reason.clone(),
+            Problem { text: "Again.".to_owned(), ..warning.clone() },
+        ]));
         assert_eq!(verdict, Verdict::from_iter([warning, reason]));
     }
 
     #[test]
     fn an_interrupted_run_is_unfinished_after_it_was_read_back() {
-        let interrupted = Verdict::from_iter([Problem::NothingMeasured, Problem::Interrupted]);
+        let interrupted = Verdict::from_iter([drops(Severity::Invalid), Problem::interrupted()]);
         let json = serde_json::to_string(&interrupted).expect("serialization cannot fail");
         assert!(serde_json::from_str::<Verdict>(&json).expect("serialized output should parse").unfinished);
-        assert!(!Verdict::from_iter([Problem::NothingMeasured]).unfinished);
+        assert!(!Verdict::from_iter([drops(Severity::Invalid)]).unfinished);
     }
 }

@@ -28,7 +28,7 @@ pub fn json_schema(protocols: &Protocols) -> Json {
     schema["definitions"]["node"] = json!({ "properties": properties, "additionalProperties": false });
 
     // The keys of libraries, and of protocols that this build lacks, are unknown.
-    let names: Vec<_> = protocols.iter().map(|protocol| protocol.name()).collect();
+    let names: Vec<_> = protocols.iter().map(super::super::protocols::DeclaredProtocol::name).collect();
     let node = json!({ "$ref": "#/definitions/node" });
     let group = json!({ "items": { "properties": { "node": node } } });
     schema["if"] = json!({ "properties": { "protocol": { "enum": names } } });

@@ -108,7 +108,7 @@ fn a_printed_matrix_derives_its_sizes_and_rates_in_each_point() {
         "matrix.value_bytes=[100, 1000]",
     ];
     let facts = |builder: ScenarioBuilder| {
-        let points = builder.into_matrix(|_| Ok(())).expect("a matrix").cases.into_iter().map(|point| point);
+        let points = builder.into_matrix(|_| Ok(())).expect("a matrix").cases.into_iter();
         Vec::from_iter(points.map(|point| {
             (point.cluster.keys_per_node, point.workload.write_bytes, point.workload.writes_per_second)
         }))

@@ -4,7 +4,7 @@
 use rumormill_external::LIBRARY;
 use rumormill_harness::{Registry, Variant};
 use rumormill_protocol::{Error, units};
-use rumormill_results::{AnomalyKind, Problem, Run, metric};
+use rumormill_results::{AnomalyKind, Problem, Run, code, metric};
 use rumormill_scenario::key;
 use serde::Serialize;
 use serde_json::json;
@@ -71,9 +71,8 @@ pub(super) fn check(command: &str, json: bool, registry: &Registry) -> Result<u8
     let mut steps = steps(command, &first, &second);
     let keeps_state = variant.case.subject().is_external_store();
     if keeps_state {
-        let code = Problem::IncompleteState { spread: 0, total: 0 }.code();
-        let has_state = first.verdict.warnings.iter().all(|warning| warning.code != code)
-            && first.metrics.count(metric::LOST_KEYS) == 0;
+        let has_state =
+            !first.verdict.has(code::INCOMPLETE_STATE) && first.metrics.count(metric::LOST_KEYS) == 0;
         steps.push(CheckStep::new(has_state, "the initial state reaches all nodes, also after a restart"));
     }
     if first.reports_writes() {

@@ -4,8 +4,8 @@
 
 use std::ops::Range;
 
-use rumormill_protocol::Time;
-use rumormill_results::Problem;
+use rumormill_protocol::{Time, units::percent};
+use rumormill_results::{Problem, Severity::Warning, code};
 use rumormill_scenario::{Case, Values};
 
 use crate::{collector::End, truth::WriteCoverage};
@@ -82,13 +82,23 @@ impl Edges {
         let measured = &end.truth.measured;
         let drained_at = if self.delayed[1] > 0.0 { self.last_arrival } else { end.at };
         Some(if growth > 0.0 {
-            Problem::DeliveriesAfterPhase {
-                fraction: (growth / self.due).min(1.0),
-                measured: measured.end - measured.start,
-                needed: drained_at - measured.end,
-            }
+            let needed = drained_at - measured.end;
+            let [longer, needed] =
+                [measured.end - measured.start + needed, needed].map(|time| time.as_secs_f64().ceil());
+            let text = format!(
+                "On balance, {} of the deliveries were left until after the measured phase, so bandwidth \
+                 is a lower bound. If it ends in a burst, try --duration {longer}s (with stages, add a \
+                 quiet one instead). Otherwise, add {needed}s to phases.warm_up, or use --from for a trace.",
+                percent((growth / self.due).min(1.0))
+            );
+            Problem::new(Warning, code::LATE_DELIVERIES, text)
         } else {
-            Problem::DeliveriesFromWarmUp { fraction: growth / (growth - self.due) }
+            let text = format!(
+                "On balance, {} of the deliveries were left over from the warm-up, so bandwidth is \
+                 overstated. Measure more writes, or end the warm-up at a quieter moment.",
+                percent(growth / (growth - self.due))
+            );
+            Problem::new(Warning, code::WARM_UP_DELIVERIES, text)
         })
     }
 }

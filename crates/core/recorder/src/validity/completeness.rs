@@ -1,0 +1,138 @@
+//! Rules about missing nodes, writes and events.
+
+use rumormill_protocol::{NodeId, Observations, RejectReason, units::count};
+use rumormill_results::{
+    Problem,
+    Severity::{Invalid, Warning},
+    code,
+    format::pluralize,
+    metric, problem_if,
+};
+
+use super::Facts;
+use crate::is_member;
+
+/// Warn if more than this fraction of writes is rejected.
+const REJECTED_WARNING_FRACTION: f64 = 0.01;
+
+pub(super) fn interrupted(facts: &Facts<'_>) -> Option<Problem> {
+    facts.end.is_interrupted.then(Problem::interrupted)
+}
+
+pub(super) fn incomplete_boot(Facts { run, end, .. }: &Facts<'_>) -> Option<Problem> {
+    let nodes = end.case.cluster.nodes;
+    let initial = end.traffic.before.snapshot.nodes.iter().take(nodes);
+    let connected = initial.filter(|node| node.pending_connections == 0 && !node.crashed);
+    let members = connected.filter(|node| is_member(end.case.subject(), node.alive, nodes));
+    let booted = run.details.booted_nodes.max(members.count() as u64);
+
+    let measuring_began = !end.is_interrupted || run.conditions.measured_seconds > 0.0;
+    problem_if!(
+        measuring_began && booted < nodes as u64,
+        Invalid,
+        "short-warm-up",
+        "Only {} of {} nodes had fully joined the cluster when measurement began, so the metrics include \
+         part of the boot. Increase phases.warm_up.",
+        count(booted),
+        count(nodes as u64)
+    )
+}
+
+pub(super) fn lost_nodes(Facts { run, end, outcome, .. }: &Facts<'_>) -> Option<Problem> {
+    let ended = (0..).map(NodeId).zip(&outcome.snapshot.snapshot.nodes).filter(|(_, node)| node.crashed);
+    let lost = ended.filter(|&(id, _)| end.truth.generations.is_up_now(id)).count() as u64;
+    problem_if!(
+        lost > 0,
+        Invalid,
+        "node-exited",
+        "{} of {} nodes exited unexpectedly, so the metrics describe a smaller cluster. Check the node \
+         logs for the cause, then rerun.",
+        count(lost),
+        count(run.conditions.nodes)
+    )
+}
+
+pub(super) fn nothing_measured(Facts { run, end, scheduled_writes, .. }: &Facts<'_>) -> Option<Problem> {
+    let has_writes = end.case.has_writes();
+    let must_send = has_writes || end.reports.contains(Observations::VIEWS);
+
+    // An interrupted run needs no second reason for its missing data.
+    if end.is_interrupted {
+        None
+    } else if run.conditions.measured_seconds <= 0.0 || run.details.transport.packets_sent == 0 && must_send {
+        let text = "No packets were sent during the measured phase. Increase phases.measure to more than \
+                    node.protocol_period.";
+        Some(Problem::new(Invalid, "nothing-measured", text))
+    } else if !has_writes || run.metrics.count(metric::WRITES) > 0 {
+        None
+    } else if !run.reports_writes() {
+        unsupported(&["writes"])
+    } else if *scheduled_writes == 0 {
+        let text = "No writes were scheduled during the measured phase. Increase phases.measure or the \
+                    write rate.";
+        Some(Problem::new(Invalid, "nothing-measured", text))
+    } else {
+        let cause =
+            end.truth.writes.rejection().map(|reason| format!(", because {}", cause_of_rejection(reason)));
+        let text = format!(
+            "None of the {} writes scheduled during the measured phase was issued{}. Adjust the workload \
+             to what the nodes accept.",
+            count(*scheduled_writes),
+            cause.unwrap_or_default()
+        );
+        Some(Problem::new(Invalid, "rejected-writes", text))
+    }
+}
+
+/// The warning for any features that a library or program lacks.
+pub fn unsupported(features: &[&str]) -> Option<Problem> {
+    problem_if!(
+        !features.is_empty(),
+        Warning,
+        "unsupported",
+        "This program does not support {}, so that part of the scenario was skipped and has no metrics.",
+        features.join(" or ")
+    )
+}
+
+/// If every write was rejected, [`nothing_measured`] reports it instead.
+pub(super) fn rejected_writes(Facts { run, end, scheduled_writes, .. }: &Facts<'_>) -> Option<Problem> {
+    let cause = cause_of_rejection(end.truth.writes.rejection()?);
+    let rejected = run.metrics.count(metric::REJECTED_WRITES);
+    let are_many = rejected as f64 > *scheduled_writes as f64 * REJECTED_WARNING_FRACTION;
+    problem_if!(
+        are_many && run.metrics.count(metric::WRITES) > 0,
+        Warning,
+        "rejected-writes",
+        "Nodes rejected {} of {} writes because {cause}. Adjust the workload to what the nodes accept.",
+        count(rejected),
+        count(*scheduled_writes)
+    )
+}
+
+const fn cause_of_rejection(rejection: RejectReason) -> &'static str {
+    match rejection {
+        RejectReason::KeyLength => "the key is too long for this protocol",
+        RejectReason::ValueLength => "the value is too long for this protocol (lower workload.write_bytes)",
+        RejectReason::Unsupported => {
+            "this protocol doesn't support deletes (set workload.delete_fraction to 0)"
+        }
+        RejectReason::Absent => "the key to delete did not exist",
+        RejectReason::TooManyKeys => "this protocol's key limit was reached",
+        RejectReason::TooManyWaiting => {
+            "too many writes queued up while a restarted node recovered its earlier ones"
+        }
+        RejectReason::CommandFailed => "the recipe's write command failed (see the node's log)",
+    }
+}
+
+pub(super) fn diverged(facts: &Facts<'_>) -> Option<Problem> {
+    let nodes = facts.run.metrics.count(metric::DIVERGED);
+    problem_if!(
+        nodes > 0,
+        Warning,
+        code::DIVERGED,
+        "{} ended up with wrong or missing data. To fail such a run, add --threshold 'diverged <= 0'.",
+        pluralize(nodes, "node", "nodes")
+    )
+}
