@@ -3,7 +3,8 @@
 
 - No import cycle spans two folders of a crate in ACYCLIC. A folder with all its subfolders is one part.
 - In crates/protocols/node, only node/ and lib.rs name the type `Node`.
-- Only backends and their list in crates/apps/rumormill/src/backends use names such as `BackendKind::Sim`.
+- Only backends and their list in crates/apps/rumormill/src/backends test for names such as
+  `BackendKind::Sim`. Other code asks the `Mode` of its case.
 
     .ci/checks/check-layers.py               checks this workspace
     .ci/checks/check-layers.py --self-test   checks that copies with violations fail
@@ -17,9 +18,9 @@ import tempfile
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 TESTS = re.compile(r"^#\[cfg\(test\)\]\nmod \w+ \{", re.M)
-BACKEND = re.compile(r"\bBackendKind::(Sim|Local|Fleet|Programs)\b")
-# The names of backends in scenarios, the backends, and their list.
-BACKEND_PATHS = ["core/scenario/src/backend.rs", "backends/", "apps/rumormill/src/backends"]
+BACKEND = re.compile(r"(?<!key::ON, )\bBackendKind::(Sim|Local|Fleet|Programs)\b")
+# The names of backends in scenarios and results, the backends, and their list.
+BACKEND_PATHS = ["core/scenario/", "core/results/src/run/conditions.rs", "backends/", "apps/rumormill/src/backends"]
 ACYCLIC = ["core/report", "core/sweep", "protocols/node", "apps/rumormill"]
 
 

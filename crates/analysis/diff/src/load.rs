@@ -87,7 +87,7 @@ impl LoadComparison {
         let pairs = pairs(tests);
         let settings = setting_differences(tests, &pairs, protocols);
         let is_comparable = settings.experiment_settings.is_empty();
-        let is_simulated = new.conditions().iter().all(|cluster| cluster.backend == BackendKind::Sim);
+        let is_simulated = new.conditions().iter().all(|cluster| cluster.is_simulated());
         let min_effect =
             min_effect.unwrap_or(if is_simulated { SIMULATED_TOLERANCE } else { REAL_TOLERANCE });
         let is_doubtful =

@@ -222,7 +222,7 @@ pub(crate) fn invalidated_by(result: &Run) -> Option<String> {
 }
 
 fn is_real(result: &Run) -> bool {
-    result.conditions.backend != BackendKind::Sim
+    !result.conditions.is_simulated()
 }
 
 fn machine_cause(result: &Run) -> Option<LimitCause> {
@@ -251,7 +251,7 @@ fn machine_cause(result: &Run) -> Option<LimitCause> {
 /// The agents, if they have their own hosts.
 fn hosts(result: &Run) -> &[AgentResult] {
     match &result.details.fleet {
-        Some(fleet) if result.conditions.backend == BackendKind::Fleet => &fleet.agents,
+        Some(fleet) if result.conditions.has_hosts() => &fleet.agents,
         _ => &[],
     }
 }

@@ -106,7 +106,7 @@ fn link_utilization(run: &Run) -> Option<f64> {
 }
 
 fn cpu_utilization(run: &Run) -> Option<f64> {
-    if run.conditions.backend == BackendKind::Sim {
+    if run.conditions.is_simulated() {
         run.metrics.number(metric::NODE_CPU)
     } else {
         run.details.usage.machine_busy_fraction

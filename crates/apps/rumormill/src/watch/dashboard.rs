@@ -106,7 +106,7 @@ impl Dashboard {
 
         let mut runs = lock(&self.runs);
         let mut earlier = Latencies::default();
-        for run in runs.extract_if(.., |run| run.variant == variant && !run.is_running() && run.has_data()) {
+        for run in runs.extract_if(.., |run| run.variant == *variant && !run.is_running() && run.has_data()) {
             run.add_latencies_to(&mut earlier);
         }
 
@@ -135,7 +135,7 @@ impl Dashboard {
     /// The history of the variant's oldest run in progress, or else of a finished one.
     fn track(&self, variant: &str) -> Track {
         let runs = lock(&self.runs);
-        let followed = runs.iter().filter(|run| run.variant == variant).min_by_key(|run| !run.is_running());
+        let followed = runs.iter().filter(|run| run.variant == *variant).min_by_key(|run| !run.is_running());
         let state = followed.map(|run| LiveRun::lock(&run.state).clone()).unwrap_or_default();
 
         Track {
@@ -155,13 +155,13 @@ impl Dashboard {
         let runs = lock(&self.runs);
         let mut exposition = Exposition::default();
         for variant in &self.variants {
-            let followed = runs.iter().find(|run| run.variant == variant && run.is_running());
+            let followed = runs.iter().find(|run| run.variant == *variant && run.is_running());
             if let Some(status) = followed.and_then(|run| LiveRun::lock(&run.state).status.clone()) {
                 metrics::add(&mut exposition, &self.header.scenario, variant, &status);
             }
 
             let mut latencies = Latencies::default();
-            for run in runs.iter().filter(|run| run.variant == variant) {
+            for run in runs.iter().filter(|run| run.variant == *variant) {
                 run.add_latencies_to(&mut latencies);
             }
             latencies.export(&mut exposition, &self.header.scenario, variant);

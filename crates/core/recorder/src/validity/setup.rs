@@ -4,7 +4,7 @@ use rumormill_protocol::{
     MessageCategory, Observations,
     units::{duration_us, percent},
 };
-use rumormill_results::{Phase, Problem, Severity::Warning, metric, problem_if};
+use rumormill_results::{Phase, Problem, Severity::Warning, code, metric, problem_if};
 use rumormill_scenario::Boot;
 
 use super::{Facts, transport::handshake_fraction};
@@ -27,7 +27,7 @@ pub(super) fn nondeterministic(facts: &Facts<'_>) -> Option<Problem> {
     problem_if!(
         !facts.end.reports.contains(Observations::REPEATABILITY),
         Warning,
-        "nondeterministic-library",
+        code::NONDETERMINISTIC_LIBRARY,
         "This library is not deterministic, so the same seed can give slightly different metrics. To see \
          by how much, rerun and compare the two results with rumormill diff."
     )

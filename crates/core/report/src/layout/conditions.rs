@@ -125,7 +125,7 @@ pub(super) fn cluster_sizes(clusters: &[&Conditions]) -> Option<String> {
 
 /// An adjective for the nodes, and how their figures come about.
 fn kind_of_nodes(cluster: &Conditions) -> [&'static str; 2] {
-    if cluster.backend == BackendKind::Sim {
+    if cluster.is_simulated() {
         ["simulated", "bytes and latency modeled"]
     } else if cluster.is_real_time() {
         ["real", "measured in real time"]
@@ -167,10 +167,8 @@ fn network(clusters: &[&Conditions]) -> String {
 
     let mut parts = Vec::new();
     let real_time = clusters.iter().filter(|cluster| cluster.is_real_time());
-    let real = distinct(
-        real_time
-            .map(|cluster| if cluster.backend == BackendKind::Fleet { "real network" } else { "loopback" }),
-    );
+    let real =
+        distinct(real_time.map(|cluster| if cluster.has_hosts() { "real network" } else { "loopback" }));
     parts.extend(real.iter().map(ToString::to_string));
     parts.extend(
         nonzero_range(networks.iter().map(|network| network.zones as f64), short_number)

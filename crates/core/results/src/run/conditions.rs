@@ -200,9 +200,19 @@ impl TraceStats {
 }
 
 impl Conditions {
+    /// Whether the nodes ran in the simulator.
+    pub fn is_simulated(&self) -> bool {
+        self.backend == BackendKind::Sim
+    }
+
+    /// Whether the nodes ran on several hosts.
+    pub fn has_hosts(&self) -> bool {
+        self.backend == BackendKind::Fleet
+    }
+
     /// Whether latencies were measured on the wall clock, rather than modeled.
     pub fn is_real_time(&self) -> bool {
-        self.backend != BackendKind::Sim && self.clock != Some(Clock::Stepped)
+        !self.is_simulated() && self.clock != Some(Clock::Stepped)
     }
 
     /// Whether the nodes joined through seed nodes. A warm boot has a boot time too, but it says nothing about

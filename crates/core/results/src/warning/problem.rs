@@ -11,6 +11,8 @@ pub mod code {
     pub const INTERRUPTED: &str = "interrupted";
     /// The initial state didn't reach all nodes.
     pub const INCOMPLETE_STATE: &str = "incomplete-state";
+    /// The same seed can give different metrics.
+    pub const NONDETERMINISTIC_LIBRARY: &str = "nondeterministic-library";
     /// Nodes ended up with different data.
     pub const DIVERGED: &str = "diverged";
     /// Some latencies are too short for the hosts' clocks to measure.

@@ -4,7 +4,7 @@
 use rumormill_external::LIBRARY;
 use rumormill_harness::{Registry, Variant};
 use rumormill_protocol::{Error, units};
-use rumormill_results::{AnomalyKind, Problem, Run, code, metric};
+use rumormill_results::{AnomalyKind, Run, code, metric};
 use rumormill_scenario::key;
 use serde::Serialize;
 use serde_json::json;
@@ -155,12 +155,7 @@ fn steps(command: &str, run: &Run, repeated: &Run) -> Vec<CheckStep> {
     }
 
     steps.push(CheckStep::new(
-        run.event_hash == repeated.event_hash
-            || run
-                .verdict
-                .warnings
-                .iter()
-                .any(|warning| warning.code == Problem::NondeterministicLibrary.code()),
+        run.event_hash == repeated.event_hash || run.verdict.has(code::NONDETERMINISTIC_LIBRARY),
         "runs are deterministic, or the library declares `lacks repeatability`",
     ));
     steps
