@@ -10,7 +10,7 @@ use rumormill_results::{
     format::{NO_VALUE, distinct, time, write_rate},
     metric::{self, RegressionRule},
 };
-use rumormill_scenario::{BackendKind, Protocols};
+use rumormill_scenario::Protocols;
 use serde::Serialize;
 
 use crate::{

@@ -6,7 +6,7 @@
 use rumormill_protocol::Error;
 use rumormill_recorder::{BUSY_WARNING_FRACTION, LAG_SATURATED_US, LAG_WARNING_US};
 use rumormill_results::{AgentResult, Busiest, LimitCause, Resource, Run, Statistic, VerdictStatus, metric};
-use rumormill_scenario::{BackendKind, Case};
+use rumormill_scenario::Case;
 
 use crate::{
     evaluate::StepFailure,

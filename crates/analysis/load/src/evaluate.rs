@@ -8,7 +8,6 @@ use rumormill_results::{
     format::{distinct, writes_per_second},
     metric,
 };
-use rumormill_scenario::BackendKind;
 
 use crate::search::NextStep;
 

@@ -14,10 +14,9 @@ use fleet::{FleetOptions, VERSION};
 use rumormill_fleet::Processes;
 use rumormill_harness::{Backend, Variant, cores};
 use rumormill_local::{Capacity, Local};
-use rumormill_node::{NodeSettings, SyncStrategy};
+use rumormill_node::SyncStrategy;
 use rumormill_protocol::Error;
-use rumormill_results::Point;
-use rumormill_scenario::{BackendKind, Case, Matrix, REAL_FULL_STATE_NODES_MAX, ScenarioBuilder, key};
+use rumormill_scenario::{BackendKind, Case, REAL_FULL_STATE_NODES_MAX, ScenarioBuilder, key};
 use rumormill_sim::Sim;
 
 use crate::{

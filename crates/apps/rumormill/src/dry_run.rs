@@ -8,7 +8,7 @@ use rumormill_report::{
     terminal,
 };
 use rumormill_results::Conditions;
-use rumormill_scenario::{Clock, Mode, changed_settings};
+use rumormill_scenario::{Mode, changed_settings};
 
 use crate::{
     backends::fleet::FleetOptions,

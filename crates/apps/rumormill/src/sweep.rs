@@ -5,8 +5,8 @@ use std::path::Path;
 use rumormill_harness::{Progress, Registry, Variant, comparison};
 use rumormill_protocol::Error;
 use rumormill_report::{Detail, HTML, Layout, export, html};
-use rumormill_results::{MetricGroup, Problem, RatioVariants, Summary, SummaryKind, Threshold, code};
-use rumormill_scenario::{Case, Clock, Phases, ScenarioBuilder};
+use rumormill_results::{MetricGroup, RatioVariants, Summary, SummaryKind, Threshold, code};
+use rumormill_scenario::{Case, Phases, ScenarioBuilder};
 use rumormill_sweep::{Destination, Outcome, Plan, counted};
 
 use crate::{

@@ -39,9 +39,6 @@ pub struct Summary {
     pub invocation: Invocation,
     /// The scenario's name.
     pub scenario: String,
-    /// What the rows are.
-    #[serde(flatten)]
-    pub kind: SummaryKind,
     /// Whether rows were simulated because full-state gossip would be too slow on that many real nodes.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_simulated_by_default: bool,
@@ -58,6 +55,9 @@ pub struct Summary {
     pub cheapest_passing: Option<CheapestPassing>,
     /// The warnings of all runs, one per code.
     pub warnings: Vec<Warning>,
+    /// What the rows are.
+    #[serde(flatten)]
+    pub kind: SummaryKind,
     /// One row per variant and sweep point, or per step of a load test.
     pub rows: Vec<Row>,
     /// Every planned run, including those that haven't finished.

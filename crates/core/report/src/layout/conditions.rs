@@ -8,7 +8,7 @@ use rumormill_results::{
     format::{bits, bytes, distinct, percent, short_number, time},
     metric,
 };
-use rumormill_scenario::{BackendKind, REAL_FULL_STATE_NODES_MAX, Setting, key, presets};
+use rumormill_scenario::{REAL_FULL_STATE_NODES_MAX, Setting, key, presets};
 
 use super::{Fact, load};
 
