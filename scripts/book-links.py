@@ -25,7 +25,9 @@ def chapters(items):
 
 
 def book_path(file):
-    path = file.relative_to(DOCS if file.is_relative_to(DOCS) else ROOT)
+    # GitHub Pages doesn't publish hidden folders.
+    folder = next(folder for folder in (DOCS, ROOT / ".github", ROOT) if file.is_relative_to(folder))
+    path = file.relative_to(folder)
     return path.with_name("index.md") if path.name == "README.md" else path
 
 

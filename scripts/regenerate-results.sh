@@ -26,7 +26,7 @@ node-cost 3 bandwidth, CPU and memory of 20 standalone nodes (needs network name
 intervals 1 the periodic strategies by sync interval
 detection 2 detection latency and false positives vs. loss, 1,000 nodes
 epidemics 1 rounds of push and push-pull with three kinds of calls
-papers 6 the published experiments in scenarios/papers (needs the iroh feature)
+papers 6 the published experiments in examples/papers (needs the iroh feature)
 backends 3 the same scenario in virtual time and on real nodes
 real-10000 6 10,000 real nodes with delta sync (needs 10,100 open files)
 real-10000-per-node 4 the same for 10 s, with one write per node per minute (needs 5 GB of memory)
@@ -187,7 +187,7 @@ epidemics() {
 
 papers() {
     local results=$directory file
-    for file in scenarios/papers/*.toml; do
+    for file in examples/papers/*.toml; do
         [[ -z $quick || $file == */swim-load.toml ]] || continue
         run run "$file"
         directory=$results/$(basename "$file" .toml)

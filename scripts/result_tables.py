@@ -174,10 +174,10 @@ def epidemics():
 
 
 def papers():
-    """One row for each line of thresholds in scenarios/papers that ends with `# published: VALUE`."""
+    """One row for each line of thresholds in examples/papers that ends with `# published: VALUE`."""
     formats = {"bandwidth-mean": bandwidth, "convergence-p50": duration, "reliability": "{:.1%}".format}
     rows = []
-    for file in sorted((SAVED.parent / "scenarios/papers").glob("*.toml")):
+    for file in sorted((SAVED.parent / "examples/papers").glob("*.toml")):
         summary = read_valid(f"papers/{file.stem}")
         checked = {result["threshold"] for result in summary["thresholds"]}
 

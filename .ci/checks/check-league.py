@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Plants mistakes in a copy of the foca entry, and expects `league/run check` to find each one.
+"""Plants mistakes in a copy of the foca entry, and expects `benches/league/run check` to find each one.
 
 It also measures a small load test, because the real ones are too slow for CI.
 RUMORMILL names the program [target/release/rumormill].
@@ -46,8 +46,8 @@ CASES = [
 
 def run_in_copy(edits, *arguments):
     with tempfile.TemporaryDirectory() as home:
-        league = pathlib.Path(home, "league")
-        shutil.copytree(ROOT / "league", league, ignore=shutil.ignore_patterns("target", "node_modules"))
+        league = pathlib.Path(home, "benches/league")
+        shutil.copytree(ROOT / "benches/league", league, ignore=shutil.ignore_patterns("target", "node_modules"))
         shutil.copy(ROOT / "Cargo.lock", home)
         pathlib.Path(home, "examples").symlink_to(ROOT / "examples")
 

@@ -23,7 +23,7 @@ main() {
     else
         skip JavaScript "node is not installed"
     fi
-    cargo build --quiet --locked --manifest-path league/entries/chitchat/Cargo.toml --target-dir "$home/rust"
+    cargo build --quiet --locked --manifest-path benches/league/entries/chitchat/Cargo.toml --target-dir "$home/rust"
     repeatable Rust "$home/rust/debug/chitchat-nodes"
     if ! go_is_new_enough; then
         skip Go "Go 1.25 or later is missing"

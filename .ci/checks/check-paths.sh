@@ -3,7 +3,7 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
-FOLDERS='\.ci|\.github|bench-results|benches|crates|docs|examples|fuzz|scenarios|scripts|tests'
+FOLDERS='\.ci|\.github|bench-results|benches|crates|docs|examples|fuzz|scripts|tests'
 # Placeholders, build output, and a workflow in the reader's own repository.
 UNTRACKED='[*{$]|\b(NAME|GROUP|FILE|DIR|target|node_modules)\b|workflows/gossip.yml'
 

@@ -12,7 +12,7 @@
 # Kubernetes cannot run here. The last line then has the reason.
 set -euo pipefail
 
-CONTAINERFILE=$(dirname "$(realpath "${BASH_SOURCE[0]}")")/../../Containerfile
+CONTAINERFILE=$(dirname "$(realpath "${BASH_SOURCE[0]}")")/../../crates/backends/fleet/Containerfile
 CONTROLLERS=(cpu cpuacct cpuset memory devices freezer blkio pids systemd)
 # Later versions reject cgroup v1.
 VERSION=1.34

@@ -4,10 +4,10 @@ name: league
 
 on:
   pull_request:
-    paths: ["league/entries/**", "examples/library/**"]
+    paths: ["benches/league/entries/**", "examples/library/**"]
   push:
     branches: [main]
-    paths: ["league/entries/**", "examples/library/**"]
+    paths: ["benches/league/entries/**", "examples/library/**"]
 
 permissions:
   contents: read
@@ -28,7 +28,7 @@ jobs:
           BASE: ${{ github.event.pull_request.base.sha || github.event.before }}
         # If the base is unknown, as in a first push, git fails, and each entry counts as changed.
         run: |
-          entries=$(for folder in league/entries/*/; do git diff --quiet "$BASE" HEAD -- "$folder" examples/library || basename "$folder"; done)
+          entries=$(for folder in benches/league/entries/*/; do git diff --quiet "$BASE" HEAD -- "$folder" examples/library || basename "$folder"; done)
           echo "entries=$(printf %s "$entries" | jq --raw-input --null-input --compact-output '[inputs]')" >>"$GITHUB_OUTPUT"
 
   check:
@@ -58,8 +58,8 @@ jobs:
       - uses: actions/setup-python@v7
         with:
           python-version: "3.11"
-      - run: league/run page --check
-      - run: league/run check -- "$ENTRY"
+      - run: benches/league/run page --check
+      - run: benches/league/run check -- "$ENTRY"
         env:
           ENTRY: ${{ matrix.entry }}
           RUMORMILL_CI_REQUIRE: all

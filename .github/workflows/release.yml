@@ -70,7 +70,8 @@ jobs:
             platform=${names%:*}
             mkdir -p "$platform/install/bin"
             tar -xzf "files/rumormill-${names#*:}-unknown-linux-musl.tar.gz" -C "$platform/install/bin" rumormill
-            docker buildx build --file Containerfile --platform "linux/$platform" --build-context "build=$platform" \
+            docker buildx build --file crates/backends/fleet/Containerfile \
+              --platform "linux/$platform" --build-context "build=$platform" \
               --tag "$image-$platform" --push .
           done
           docker buildx imagetools create --tag "$image" "$image-amd64" "$image-arm64"

@@ -22,7 +22,7 @@ main() {
         return 2
     fi
     here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
-    entries=$here/../../../league/entries
+    entries=$here/../../../benches/league/entries
     sources=$1 out=$(realpath -m "$2")
     home=$(mktemp -d)
     # shellcheck disable=SC2064 # The local variable no longer exists when the trap runs.

@@ -5,10 +5,10 @@ use rumormill_protocol::Error;
 /// A preset's name and TOML source.
 type BuiltInScenario = (&'static str, &'static str);
 
-/// Embeds a file from `scenarios/`.
+/// Embeds a file from `presets/`.
 macro_rules! preset {
     ($name:literal) => {
-        ($name, include_str!(concat!("../scenarios/", $name, ".toml")))
+        ($name, include_str!(concat!("../presets/", $name, ".toml")))
     };
 }
 

@@ -9,10 +9,10 @@ use crate::{preset, regions, table::TextFile};
 /// The topology without zones.
 const NONE: &str = "none";
 
-/// Embeds a file from `scenarios/topologies/`.
+/// Embeds a file from `topologies/`.
 macro_rules! topology {
     ($name:literal) => {
-        TextFile { name: $name, text: include_str!(concat!("../scenarios/topologies/", $name, ".csv")) }
+        TextFile { name: $name, text: include_str!(concat!("../topologies/", $name, ".csv")) }
     };
 }
 

@@ -99,7 +99,7 @@ fn another_build_gives_the_same_results() {
         Ok(())
     };
 
-    let presets = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../scenarios");
+    let presets = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../core/scenario/presets");
     for path in fs::read_dir(presets).expect("a directory").flatten().map(|file| file.path()) {
         if path.extension().is_some_and(|extension| extension == "toml") {
             let preset = Scenario::from_toml(&fs::read_to_string(&path).expect("a readable file"));

@@ -61,7 +61,7 @@ fn the_documented_commands_work() {
 fn check_section(section: &str) {
     let directory = tempfile::tempdir().expect("a temporary directory");
     let dir = directory.path();
-    for name in ["bench-results", "scenarios", "crates", "examples", "scripts"] {
+    for name in ["bench-results", "crates", "examples", "scripts"] {
         symlink(Path::new(REPOSITORY).join(name), dir.join(name)).expect("writable");
     }
 

@@ -1,4 +1,4 @@
-//! The scenarios in `scenarios/papers`, which repeat published experiments.
+//! The scenarios in `examples/papers`, which repeat published experiments.
 
 use std::path::Path;
 
@@ -7,7 +7,7 @@ use serde_json::Value;
 use crate::support::{normalized_stdout, raw_command, summary};
 
 pub(crate) fn run(arguments: &str) -> Value {
-    let papers = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../scenarios/papers");
+    let papers = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../examples/papers");
     let out = tempfile::tempdir().expect("a temporary directory");
     normalized_stdout(raw_command(&papers, &format!("run {arguments} --quiet --out")).arg(out.path()), 0);
     summary(out.path())

@@ -15,7 +15,7 @@ const SECONDS_LOCAL: f64 = 3.0;
 /// The name and contents of each scenario file that lists its backends.
 fn files() -> Vec<(String, String)> {
     let mut files = Vec::new();
-    for directory in ["../../../scenarios", "../../../examples", "tests/scenarios"] {
+    for directory in ["../../core/scenario/presets", "../../../examples", "tests/scenarios"] {
         for entry in
             fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join(directory)).expect("the path exists")
         {

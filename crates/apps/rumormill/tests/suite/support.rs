@@ -234,7 +234,8 @@ pub(crate) fn bandwidth_by_type(result: &Value) -> Vec<(&str, f64)> {
 /// Completes a scenario with the keys of the `idle` preset, so that nothing happens unless it says so.
 pub(crate) fn over_idle(scenario: impl AsRef<str>) -> String {
     let mut file: toml::Table = scenario.as_ref().parse().expect("TOML");
-    let mut idle: toml::Table = include_str!("../../../../../scenarios/idle.toml").parse().expect("TOML");
+    let mut idle: toml::Table =
+        include_str!("../../../../core/scenario/presets/idle.toml").parse().expect("TOML");
     let has_workload = file.get("workload").is_some_and(|workload| workload.get("name").is_some());
     idle.retain(|name, _| name == "phases" || name != "name" && !has_workload);
     if file.contains_key("stage") {

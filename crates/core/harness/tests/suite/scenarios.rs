@@ -1,4 +1,4 @@
-//! Tests of the scenario files in `scenarios/`.
+//! Tests of the scenario files in `presets/`.
 
 use std::{fs, path::Path};
 
@@ -6,7 +6,7 @@ use rumormill_node::NodeSettings;
 use rumormill_scenario::{Case, Protocols, RUMORMILL, ScenarioBuilder, presets};
 
 fn directory() -> &'static Path {
-    Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../../../scenarios"))
+    Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../../core/scenario/presets"))
 }
 
 fn builder() -> ScenarioBuilder {

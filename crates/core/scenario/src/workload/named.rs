@@ -10,10 +10,10 @@ use toml::Value;
 use super::{rate, sizes, values, writers};
 use crate::{ScenarioBuilder, preset};
 
-/// Embeds a file from `scenarios/workloads/`.
+/// Embeds a file from `workloads/`.
 macro_rules! workload {
     ($name:literal) => {
-        ($name, include_str!(concat!("../../scenarios/workloads/", $name, ".toml")))
+        ($name, include_str!(concat!("../../workloads/", $name, ".toml")))
     };
 }
 
