@@ -157,7 +157,7 @@ def self_test():
         "protocols/node/src/membership/table.rs": "use crate::node::Context;\n",
         "protocols/node/src/quorum/recovery.rs": "fn lead(node: &mut crate::node::Node) {}\n",
         "apps/rumormill/src/terminal/output.rs": "use crate::commands::diff::Diff;\n",
-        "core/harness/src/runner.rs": "const HERE: BackendKind = BackendKind::Sim;\n",
+        "core/coordinator/src/runner.rs": "const HERE: BackendKind = BackendKind::Sim;\n",
     }
     for file, addition in additions.items():
         with tempfile.TemporaryDirectory() as folder:

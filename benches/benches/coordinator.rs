@@ -5,7 +5,7 @@
 use std::{env, time::Instant};
 
 use rumormill_benches::{Replay, scenario};
-use rumormill_harness::UsageMeter;
+use rumormill_coordinator::UsageMeter;
 
 /// The same allocator as in the real coordinator.
 #[global_allocator]

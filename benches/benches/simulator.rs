@@ -8,7 +8,7 @@ use criterion::{
     measurement::{Measurement, ValueFormatter, WallTime},
 };
 use rumormill_benches::{registry, scenario};
-use rumormill_harness::{NoProgress, Registry, Variant};
+use rumormill_coordinator::{NoProgress, Registry, Variant};
 use rustix::time::{ClockId, clock_gettime};
 
 /// Each benchmark group, with the settings that select its protocol.

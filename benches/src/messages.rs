@@ -2,7 +2,7 @@
 
 use std::{net::Ipv4Addr, sync::Arc};
 
-use rumormill_harness::warm_boot;
+use rumormill_coordinator::warm_boot;
 use rumormill_node::{Body, Compression, Digest, IdEncoding, MemberState, Message, StateChecksum, Update};
 use rumormill_protocol::{Contact, Dot, Entry, NodeId, WriteMetadata, mix};
 

@@ -1,11 +1,11 @@
 //! Scenario construction for benchmarks.
 
-use rumormill_harness::Registry;
+use rumormill_coordinator::Registry;
 use rumormill_scenario::{Case, RUMORMILL, key};
 
 /// Our own node and the models of other libraries.
 pub fn registry() -> Registry {
-    Registry::new([rumormill_node::all(), rumormill_models::all()])
+    Registry::new([rumormill_node::all(), rumormill_alternatives::all()])
 }
 
 /// Builds a preset without latency, and with overrides such as `cluster.nodes=100`. Unless they say

@@ -20,7 +20,7 @@ fn floor(criterion: &mut Criterion) {
 
     const IDLE_NODES: usize = 10_000;
 
-    rumormill_harness::raise_descriptor_limit();
+    rumormill_coordinator::raise_descriptor_limit();
     let mut group = criterion.benchmark_group("floor");
     group.sampling_mode(SamplingMode::Flat).sample_size(10);
 

@@ -72,7 +72,7 @@ struct Traffic<'a> {
 
 impl Traffic<'_> {
     fn run(&self) -> Duration {
-        let threads = rumormill_harness::cores().min(self.network.nodes.len());
+        let threads = rumormill_coordinator::cores().min(self.network.nodes.len());
         let arrived = &AtomicU64::new(0);
         let ready = &Barrier::new(threads);
 

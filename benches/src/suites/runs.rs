@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use rumormill_harness::{Backend, NoProgress, Variant};
+use rumormill_coordinator::{Backend, NoProgress, Variant};
 use rumormill_local::Local;
 use rumormill_node::SyncStrategy;
 use rumormill_results::metric;

@@ -1,6 +1,6 @@
 //! A minimal custom protocol. Once per period, each node sends a heartbeat with its latest writes to every
 //! peer. A peer is suspected after three silent periods and declared dead after three more. For brevity,
-//! there are no joins, leaves or restarts; see `crates/protocols/models` for those.
+//! there are no joins, leaves or restarts; see `crates/protocols/alternatives` for those.
 //!
 //!     cargo run --release -p own-protocol -- compare --protocol rumormill,mine --nodes 50 --on sim
 //!     cargo run --release -p own-protocol -- run --preset crash --protocol mine --nodes 20 --on local

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use rand::{RngExt, seq::IndexedRandom};
-use rumormill_harness::SpecialNodes;
+use rumormill_coordinator::SpecialNodes;
 use rumormill_protocol::Random;
 use rumormill_scenario::{Direction, Fault, FaultKind, FaultSettings, NodeSelector, RecurrenceTiming};
 

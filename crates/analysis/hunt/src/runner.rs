@@ -10,7 +10,7 @@ use std::{
     },
 };
 
-use rumormill_harness::{Interrupted, Registry, SpecialNodes, Variant};
+use rumormill_coordinator::{Interrupted, Registry, SpecialNodes, Variant};
 use rumormill_protocol::{Error, ErrorKind, RuntimeFailure, RuntimeFailureKind, Subject, Time};
 use rumormill_results::Run;
 use rumormill_scenario::ScenarioBuilder;

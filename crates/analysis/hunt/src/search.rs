@@ -8,7 +8,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rumormill_harness::{Interrupted, Registry};
+use rumormill_coordinator::{Interrupted, Registry};
 use rumormill_protocol::{Error, RuntimeFailureKind, SubjectKind};
 use rumormill_results::Run;
 use rumormill_scenario::{

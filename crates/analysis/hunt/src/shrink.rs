@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use rumormill_harness::SpecialNodes;
+use rumormill_coordinator::SpecialNodes;
 use rumormill_scenario::{Direction, Fault, FaultSettings, NodeSelector};
 
 use crate::{

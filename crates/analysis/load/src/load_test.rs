@@ -1,6 +1,6 @@
 //! Describes and validates a load test.
 
-use rumormill_harness::{Registry, Variant};
+use rumormill_coordinator::{Registry, Variant};
 use rumormill_protocol::{Error, Features};
 use rumormill_results::{MetricGroup, Origin, Threshold, format::write_rate, metric};
 use rumormill_scenario::{Setting, WRITES_PER_SECOND_MAX, changed_settings, key};

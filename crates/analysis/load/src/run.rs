@@ -1,6 +1,6 @@
 //! Measures and saves the steps of all variants.
 
-use rumormill_harness::{Registry, Variant};
+use rumormill_coordinator::{Registry, Variant};
 use rumormill_protocol::{Error, Unit};
 use rumormill_results::{
     Invocation, LoadStep, Report, Run, Statistic, StepPurpose, Summary, SummaryBuilder,

@@ -1,6 +1,6 @@
 //! The load test of one variant: which step comes next, and what the finished ones have shown.
 
-use rumormill_harness::{Registry, Variant};
+use rumormill_coordinator::{Registry, Variant};
 use rumormill_protocol::Error;
 use rumormill_results::{
     LimitCause, LoadStep, MetricGroup, Point, Problem, Recording, Run, Severity::Warning, StepPurpose,

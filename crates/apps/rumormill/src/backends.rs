@@ -11,8 +11,8 @@ pub(crate) mod programs;
 use std::sync::Arc;
 
 use fleet::{FleetOptions, VERSION};
+use rumormill_coordinator::{Backend, Variant, cores};
 use rumormill_fleet::Processes;
-use rumormill_harness::{Backend, Variant, cores};
 use rumormill_local::{Capacity, Local};
 use rumormill_node::SyncStrategy;
 use rumormill_protocol::Error;

@@ -5,8 +5,8 @@ mod unread_axes;
 use std::{collections::BTreeMap, path::Path};
 
 use clap::Args;
-use rumormill_external::LIBRARY;
-use rumormill_harness::{Registry, Variant, comparison};
+use rumormill_coordinator::{Registry, Variant, comparison};
+use rumormill_library::LIBRARY;
 use rumormill_protocol::{Error, SubjectKind};
 use rumormill_results::{Metric, Point, Threshold, check_selector, metric};
 use rumormill_scenario::{Boot, Case, Clock, Matrix, ScenarioBuilder, Values, key};

@@ -18,8 +18,8 @@ mod suggestions;
 use std::ffi::OsString;
 
 use clap::{ArgAction, Args, CommandFactory, FromArgMatches, Parser, Subcommand, error::ErrorKind};
-use rumormill_external::Purpose;
-use rumormill_harness::Registry;
+use rumormill_coordinator::Registry;
+use rumormill_library::Purpose;
 use rumormill_protocol::Error;
 
 use crate::{
@@ -182,7 +182,7 @@ impl CliCommand {
             Self::Load(args) => &args.cases,
             Self::Run(args) => &args.cases,
             Self::Hunt(hunt::HuntArgs { library, .. }) | Self::Check(check::CheckArgs { library, .. }) => {
-                registry.extend(rumormill_external::all(
+                registry.extend(rumormill_library::all(
                     library.as_slice(),
                     Purpose::Test,
                     &interruption::flag(),
@@ -198,7 +198,7 @@ impl CliCommand {
 
         let is_preview = cases.options.dry_run || cases.options.preview.print;
         let purpose = if is_preview { Purpose::Preview } else { Purpose::Measure };
-        registry.extend(rumormill_external::all(&cases.library, purpose, &interruption::flag()));
+        registry.extend(rumormill_library::all(&cases.library, purpose, &interruption::flag()));
         Ok(())
     }
 }

@@ -1,6 +1,6 @@
 //! `--dry-run`: shows what a command would run and what that needs.
 
-use rumormill_harness::{Registry, ResourceNeeds, Variant, comparison};
+use rumormill_coordinator::{Registry, ResourceNeeds, Variant, comparison};
 use rumormill_local::cores_with_headroom;
 use rumormill_protocol::{Error, units};
 use rumormill_report::{

@@ -2,7 +2,7 @@
 
 use std::{env, time::SystemTime};
 
-use rumormill_harness::environment;
+use rumormill_coordinator::environment;
 use rumormill_results::{Environment, Invocation, command_line};
 
 pub(crate) fn current() -> Invocation {

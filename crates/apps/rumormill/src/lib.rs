@@ -28,10 +28,10 @@ mod sweep;
 mod terminal;
 mod watch;
 
-use rumormill_external::LIBRARY;
+use rumormill_library::LIBRARY;
 use terminal::output;
 
-pub use rumormill_harness::Registry;
+pub use rumormill_coordinator::Registry;
 pub use rumormill_protocol::{self as protocol, Error};
 pub use rumormill_results::{Run, Statistic, metric};
 pub use rumormill_scenario::{Case, RUMORMILL};
@@ -39,7 +39,7 @@ pub use rumormill_sim::simulate;
 
 /// Returns a registry of the built-in protocols, with hints for names that are often mistaken for one.
 pub fn standard_registry() -> Registry {
-    let mut registry = Registry::new([rumormill_node::all(), rumormill_models::all()]);
+    let mut registry = Registry::new([rumormill_node::all(), rumormill_alternatives::all()]);
 
     if cfg!(not(feature = "iroh")) {
         registry.add_unavailable_hint("iroh", "rebuild rumormill with `--features iroh`".to_owned());

@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use rumormill_harness::{Interrupted, LiveRun, LiveStatus, Phase, Progress, Variant};
+use rumormill_coordinator::{Interrupted, LiveRun, LiveStatus, Phase, Progress, Variant};
 use rumormill_protocol::Error;
 use rumormill_results::Summary;
 use rumormill_scenario::Case;

@@ -10,7 +10,7 @@ pub(crate) mod values;
 use std::path::PathBuf;
 
 use clap::Args;
-use rumormill_harness::Registry;
+use rumormill_coordinator::Registry;
 use rumormill_node::SyncStrategy;
 use rumormill_protocol::Error;
 use rumormill_results::{Metric, Threshold};
@@ -97,7 +97,7 @@ impl JobsOption {
     /// Applies the limit process-wide.
     pub(crate) fn apply(&self) {
         if let Some(jobs) = self.jobs {
-            rumormill_harness::set_jobs(jobs);
+            rumormill_coordinator::set_jobs(jobs);
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use rumormill_harness::{Progress, Registry, Variant, comparison};
+use rumormill_coordinator::{Progress, Registry, Variant, comparison};
 use rumormill_protocol::Error;
 use rumormill_report::{Detail, HTML, Layout, export, html};
 use rumormill_results::{MetricGroup, RatioVariants, Summary, SummaryKind, Threshold, code};

@@ -16,7 +16,7 @@ use axum::{
     routing::get,
 };
 use clap::Args;
-use rumormill_harness::Variant;
+use rumormill_coordinator::Variant;
 use rumormill_protocol::Error;
 use tokio::{sync::watch, time::timeout};
 

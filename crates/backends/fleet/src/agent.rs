@@ -7,7 +7,7 @@ use std::{
     time::{Duration, Instant, SystemTime},
 };
 
-use rumormill_harness::Cluster;
+use rumormill_coordinator::Cluster;
 use rumormill_local::BoundSockets;
 use rumormill_protocol::{Error, NodeId};
 use rumormill_scenario::{Case, Protocols};

@@ -4,7 +4,7 @@
 
 use std::{env, fmt, rc::Rc, sync::Arc, time::Duration};
 
-use rumormill_harness::{
+use rumormill_coordinator::{
     Backend, DeliveryBatch, Progress, ResourceNeeds, Resources, Variant, cores, raise_descriptor_limit,
     usable_cores,
 };

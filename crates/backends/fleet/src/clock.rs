@@ -2,7 +2,7 @@
 
 use std::{collections::VecDeque, time::Duration};
 
-use rumormill_harness::{Stall, StallMonitor};
+use rumormill_coordinator::{Stall, StallMonitor};
 use rumormill_protocol::Time;
 use serde::{Deserialize, Serialize};
 

@@ -20,7 +20,7 @@ use std::{
 
 use link::AgentHandle;
 use queries::{QueryPurpose, SampleTimes};
-use rumormill_harness::{
+use rumormill_coordinator::{
     Action, Cluster, CounterSnapshot, Inspection, Interrupted, OUTAGE_MAX, ProgressSample, RemoteCluster,
     StateQuery, StateReport, TimedEvent, TransportSetup,
 };

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use rumormill_harness::{DeliveryBatch, TimedEvent};
+use rumormill_coordinator::{DeliveryBatch, TimedEvent};
 use rumormill_protocol::Time;
 
 use crate::encoding::EncodedReport;

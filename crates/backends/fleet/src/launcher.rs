@@ -12,7 +12,7 @@ use std::{
     sync::Arc,
 };
 
-use rumormill_harness::OUTAGE_MAX;
+use rumormill_coordinator::OUTAGE_MAX;
 use rumormill_protocol::Error;
 use rustix::io::Errno;
 use tracing::info;

@@ -4,7 +4,7 @@
 
 use std::net::SocketAddr;
 
-use rumormill_harness::{StateQuery, StateReport, TransportSetup};
+use rumormill_coordinator::{StateQuery, StateReport, TransportSetup};
 use rumormill_net::tls::real::ClusterKey;
 use rumormill_protocol::{Error, IpVersion, NodeId, Time};
 use rumormill_results::{HostEnvironment, MachineUsage};

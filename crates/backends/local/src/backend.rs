@@ -2,7 +2,7 @@
 
 use std::{fmt, sync::Arc};
 
-use rumormill_harness::{Backend, Progress, ResourceNeeds, Variant, cores};
+use rumormill_coordinator::{Backend, Progress, ResourceNeeds, Variant, cores};
 use rumormill_protocol::Error;
 use rumormill_results::Run;
 use rumormill_scenario::{Clock, Mode};

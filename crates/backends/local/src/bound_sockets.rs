@@ -2,7 +2,7 @@
 
 use std::net::{IpAddr, SocketAddr, UdpSocket};
 
-use rumormill_harness::raise_descriptor_limit;
+use rumormill_coordinator::raise_descriptor_limit;
 use rumormill_protocol::Error;
 
 use crate::{

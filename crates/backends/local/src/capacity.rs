@@ -2,7 +2,7 @@
 //!
 //! "Real" nodes use actual UDP sockets, as opposed to the simulator's network.
 
-use rumormill_harness::{ResourceNeeds, Resources, Variant, describe_size, usable_cores};
+use rumormill_coordinator::{ResourceNeeds, Resources, Variant, describe_size, usable_cores};
 use rumormill_protocol::{Error, Footprint, IpVersion, units};
 use rumormill_recorder::{BUSY_SATURATED_FRACTION, BUSY_WARNING_FRACTION};
 use rumormill_scenario::Case;

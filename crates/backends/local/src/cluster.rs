@@ -11,7 +11,7 @@ use std::{
 };
 
 use quinn_proto::EndpointConfig;
-use rumormill_harness::{
+use rumormill_coordinator::{
     Action, Cluster, CounterSnapshot, Inspection, InterfaceCounter, NodeProgress, PacketCounts,
     ProgressSample, TimedEvent, TransportSetup,
 };

@@ -2,7 +2,7 @@
 //!
 //! "Real" nodes use actual UDP sockets, as opposed to the simulator's network.
 
-use rumormill_harness::SPARE_DESCRIPTORS;
+use rumormill_coordinator::SPARE_DESCRIPTORS;
 use rumormill_protocol::{Footprint, PacketRates};
 use rumormill_scenario::{Boot, Case, Mode};
 

@@ -1,6 +1,6 @@
 //! Checks whether one host of a fleet can run its assigned nodes.
 
-use rumormill_harness::{ResourceNeeds, Resources, Variant, usable_cores};
+use rumormill_coordinator::{ResourceNeeds, Resources, Variant, usable_cores};
 use rumormill_protocol::{Error, Footprint, units};
 use rumormill_recorder::BUSY_SATURATED_FRACTION;
 use rumormill_scenario::Case;

@@ -1,6 +1,6 @@
 //! Drives one node: applies actions and moves packets between its QUIC endpoint and its port.
 
-use rumormill_harness::{Action, NodeSnapshot, TimedEvent};
+use rumormill_coordinator::{Action, NodeSnapshot, TimedEvent};
 use rumormill_net::{Lifecycle, NodeGeneration, QuicNode, QuicTemplate};
 use rumormill_protocol::{Command, NodeId, Time};
 use rumormill_recorder::is_member;

@@ -10,7 +10,7 @@ use std::{
 use ring::aead::{AES_128_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
 use rumormill_net::MAX_PACKET_BYTES;
 
-use rumormill_harness::thread_cpu_time;
+use rumormill_coordinator::thread_cpu_time;
 
 /// Roughly the size of a probe or an acknowledgment.
 const SMALL_BYTES: usize = 64;

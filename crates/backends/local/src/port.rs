@@ -9,7 +9,7 @@ use std::{
 };
 
 use bytes::BytesMut;
-use rumormill_harness::SocketCounts;
+use rumormill_coordinator::SocketCounts;
 use rumormill_net::{Egress, TrafficCounters};
 use rumormill_protocol::{NodeId, Time};
 use tokio::io::{Interest, unix::AsyncFd};

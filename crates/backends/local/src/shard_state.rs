@@ -4,7 +4,7 @@
 
 use std::{collections::VecDeque, time::Duration};
 
-use rumormill_harness::{StallMonitor, TimedEvent};
+use rumormill_coordinator::{StallMonitor, TimedEvent};
 use rumormill_results::Histogram;
 
 use crate::{

@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use rumormill_harness::{Action, Stall, TimedEvent};
+use rumormill_coordinator::{Action, Stall, TimedEvent};
 use rumormill_net::{Egress, NetworkConfig, PacketLog, QuicTemplate};
 use rumormill_protocol::{Error, NodeId, RandomStream, Time, derive_seed};
 use rumormill_results::Histogram;

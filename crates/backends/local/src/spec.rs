@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use rumormill_harness::{NodeFactory, cores, network};
+use rumormill_coordinator::{NodeFactory, cores, network};
 use rumormill_net::NetworkConfig;
 use rumormill_protocol::{Error, MakeNode, PoolConfig, Subject};
 use rumormill_scenario::{Case, Clock};

@@ -14,7 +14,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rumormill_harness::{ContentionDetector, thread_cpu_time};
+use rumormill_coordinator::{ContentionDetector, thread_cpu_time};
 use rumormill_protocol::{Error, Time};
 
 use crate::shards::{ClusterContext, ShardRequest, Shards, shard_panicked, thread_name};

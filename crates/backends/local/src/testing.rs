@@ -1,6 +1,6 @@
 //! Unit test fixtures.
 
-use rumormill_harness::Registry;
+use rumormill_coordinator::Registry;
 use rumormill_protocol::Footprint;
 use rumormill_scenario::{Case, ScenarioBuilder};
 

@@ -4,7 +4,7 @@
 
 use std::{fmt, sync::Arc, time::Duration};
 
-use rumormill_harness::{
+use rumormill_coordinator::{
     Backend, IN_PROGRESS_LOGS_DIR, Progress, ResourceNeeds, Resources, Variant, network,
     raise_descriptor_limit, unsupported,
 };

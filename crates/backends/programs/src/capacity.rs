@@ -2,7 +2,7 @@
 //!
 //! A program is an unmodified third-party executable, such as Serf, that runs as a node.
 
-use rumormill_harness::{Resources, SPARE_DESCRIPTORS, describe_size};
+use rumormill_coordinator::{Resources, SPARE_DESCRIPTORS, describe_size};
 use rumormill_protocol::{Error, units};
 use rumormill_scenario::Case;
 

@@ -4,7 +4,7 @@
 
 use std::{collections::BTreeSet, path::PathBuf, slice, sync::Arc, time::Duration};
 
-use rumormill_harness::{Action, Cluster, Interrupted};
+use rumormill_coordinator::{Action, Cluster, Interrupted};
 use rumormill_net::NetworkConfig;
 use rumormill_protocol::{Command, Error, NodeId, Status, WarmBoot};
 

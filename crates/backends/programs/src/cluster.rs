@@ -17,7 +17,7 @@ use std::{
 };
 
 use nix::sys::signal::Signal;
-use rumormill_harness::{
+use rumormill_coordinator::{
     Action, Cluster, CounterSnapshot, Inspection, InterfaceCounter, NodeSnapshot, ProcessMeter, Stall,
     StallMonitor, TimedEvent, processes_in,
 };

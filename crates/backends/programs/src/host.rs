@@ -15,7 +15,7 @@ use nix::{
     unistd::sethostname,
 };
 use procfs_core::{FromRead, net::InterfaceDeviceStatus};
-use rumormill_harness::{Interrupted, host_name};
+use rumormill_coordinator::{Interrupted, host_name};
 use rumormill_protocol::Error;
 use tun_rs::{DeviceBuilder, SyncDevice};
 

@@ -11,7 +11,7 @@ use std::{
     time::Instant,
 };
 
-use rumormill_harness::log_name;
+use rumormill_coordinator::log_name;
 use rumormill_protocol::{NodeId, Time};
 
 use crate::{

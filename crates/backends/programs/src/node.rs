@@ -16,7 +16,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rumormill_harness::INITIAL_WRITE;
+use rumormill_coordinator::INITIAL_WRITE;
 use rumormill_protocol::{Dot, Event, Key, NodeId, RejectReason, Time};
 use tracing::debug;
 

@@ -8,7 +8,7 @@ use std::{
 };
 
 use regex_lite::Regex;
-use rumormill_harness::stem;
+use rumormill_coordinator::stem;
 use rumormill_protocol::Error;
 use rumormill_scenario::Case;
 use serde::{Deserialize, Deserializer};

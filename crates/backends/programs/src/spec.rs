@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use rumormill_harness::Interrupted;
+use rumormill_coordinator::Interrupted;
 use rumormill_net::NetworkConfig;
 use rumormill_results::Problem;
 

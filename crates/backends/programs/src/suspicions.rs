@@ -4,7 +4,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use rumormill_harness::TimedEvent;
+use rumormill_coordinator::TimedEvent;
 use rumormill_protocol::{Event, NodeId, Time};
 
 /// A suspicion that is still unconfirmed after this long is assumed to have been discarded.

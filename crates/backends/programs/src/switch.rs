@@ -20,7 +20,7 @@ use nix::sys::{
     time::TimeSpec,
     timerfd::{ClockId, Expiration, TimerFd, TimerFlags, TimerSetTimeFlags},
 };
-use rumormill_harness::Impairment;
+use rumormill_coordinator::Impairment;
 use rumormill_net::{NetworkConfig, PACKETS_IN_FLIGHT_MAX, PacketProtocol, TrafficCounters, Uplink};
 use rumormill_protocol::{NodeId, RandomStream, Time, derive_seed};
 use tun_rs::SyncDevice;

@@ -1,6 +1,6 @@
 //! Unit test fixtures.
 
-use rumormill_harness::Registry;
+use rumormill_coordinator::Registry;
 use rumormill_scenario::ScenarioBuilder;
 
 pub(crate) fn builder(preset: &str) -> ScenarioBuilder {

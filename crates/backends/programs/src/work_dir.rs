@@ -10,7 +10,7 @@ use std::{
 };
 
 use nix::unistd::geteuid;
-use rumormill_harness::{Lock, is_host_name};
+use rumormill_coordinator::{Lock, is_host_name};
 use tempfile::TempDir;
 
 const PREFIX: &str = "rumormill-nodes-";

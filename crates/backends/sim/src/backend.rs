@@ -7,7 +7,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rumormill_harness::{
+use rumormill_coordinator::{
     Backend, Cluster, Progress, ResourceNeeds, Resources, SPARE_DESCRIPTORS, Variant, cores, network,
 };
 use rumormill_net::{QuicTemplate, tls::null, transport};

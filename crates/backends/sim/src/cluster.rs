@@ -6,7 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rumormill_harness::{
+use rumormill_coordinator::{
     Action, Cluster, ContentionDetector, CounterSnapshot, Inspection, ProcessMeter, ProgressSample,
     TimedEvent, processes_in,
 };

@@ -3,7 +3,7 @@
 //! [`Sim`] is the backend, and [`simulate()`] is a convenience wrapper for tests:
 //!
 //! ```
-//! use rumormill_harness::{Error, Registry};
+//! use rumormill_coordinator::{Error, Registry};
 //!
 //! fn main() -> Result<(), Error> {
 //!     let registry = Registry::new([rumormill_node::all()]);

@@ -1,6 +1,6 @@
 //! Memory and CPU time estimates for a simulation.
 
-use rumormill_harness::{NodeFactory, describe_size};
+use rumormill_coordinator::{NodeFactory, describe_size};
 use rumormill_protocol::{Error, units};
 use rumormill_scenario::{Case, Mode};
 

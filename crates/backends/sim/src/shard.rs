@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use rumormill_harness::{Action, TimedEvent};
+use rumormill_coordinator::{Action, TimedEvent};
 use rumormill_protocol::{ExternalRuntime, NodeId, Time};
 
 use crate::{

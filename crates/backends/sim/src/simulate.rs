@@ -2,7 +2,7 @@
 
 use std::{slice, sync::Arc};
 
-use rumormill_harness::{
+use rumormill_coordinator::{
     Interrupted, NoProgress, Progress, Registry, Variant, comparison, max_parallel_runs, pool,
 };
 use rumormill_protocol::Error;

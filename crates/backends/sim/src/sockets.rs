@@ -662,7 +662,7 @@ impl SocketNode {
 
 #[cfg(test)]
 mod tests {
-    use rumormill_models::{Memberlist, MemberlistConfig};
+    use rumormill_alternatives::{Memberlist, MemberlistConfig};
     use rumormill_net::Uplink;
     use rumormill_protocol::{PoolConfig, make_nodes};
 

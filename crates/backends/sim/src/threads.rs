@@ -4,7 +4,7 @@
 
 use std::{panic::resume_unwind, thread, time::Duration};
 
-use rumormill_harness::thread_cpu_time;
+use rumormill_coordinator::thread_cpu_time;
 
 /// Calls `task` with each shard and its index, using this thread for the first and a helper thread for
 /// each of the rest. Returns the results in order, and the helpers' total CPU time.

@@ -1,4 +1,4 @@
-//! Commands and faults that the harness applies to nodes.
+//! Commands and faults that the coordinator applies to nodes.
 
 use std::time::Duration;
 

@@ -25,7 +25,7 @@ pub trait NodeGeneration: Sized {
     /// Called once the [`poll_timeout`](Self::poll_timeout) deadline has passed.
     fn handle_timeout(&mut self, now: Time);
 
-    /// Handles a command from the harness.
+    /// Handles a command from the coordinator.
     fn handle_command(&mut self, now: Time, command: Command);
 
     /// Called when the node's network I/O is blocked or unblocked. See
@@ -118,7 +118,7 @@ struct PastGenerations {
 
 enum State<M> {
     Running(M),
-    /// Buffers the commands that arrive during the pause. None may be dropped, because the harness expects a
+    /// Buffers the commands that arrive during the pause. None may be dropped, because the coordinator expects a
     /// response to every write.
     Paused(M, Vec<Command>),
     Crashed,

@@ -1,4 +1,4 @@
-//! Commands that the harness sends to nodes, and the replicated data they carry.
+//! Commands that the coordinator sends to nodes, and the replicated data they carry.
 
 use std::{
     net::SocketAddr,

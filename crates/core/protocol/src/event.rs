@@ -1,4 +1,4 @@
-//! Events that nodes report to the harness.
+//! Events that nodes report to the coordinator.
 
 use serde::{Deserialize, Serialize};
 

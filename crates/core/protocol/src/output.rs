@@ -32,7 +32,7 @@ pub enum Output<M> {
         /// The message.
         message: M,
     },
-    /// Report an event to the harness.
+    /// Report an event to the coordinator.
     Event(Event),
 }
 

@@ -1,6 +1,6 @@
 //! The sans-I/O interface between a gossip protocol and the backend that runs it.
 //!
-//! The *backend*, such as the simulator, supplies the network and the clock. The *harness* sits above it,
+//! The *backend*, such as the simulator, supplies the network and the clock. The *coordinator* sits above it,
 //! issuing commands and collecting events.
 
 use std::{net::SocketAddr, sync::Arc};
@@ -70,7 +70,7 @@ pub trait Protocol: Sized {
     /// Called once the [`poll_timeout`](Self::poll_timeout) deadline has passed.
     fn handle_timeout(&mut self, now: Time);
 
-    /// Handles a command from the harness.
+    /// Handles a command from the coordinator.
     fn handle_command(&mut self, now: Time, command: Command);
 
     /// Called when the node's network I/O is blocked or unblocked.
@@ -88,7 +88,7 @@ pub trait Protocol: Sized {
     /// When to call [`handle_timeout`](Self::handle_timeout) next, by the node's own clock.
     fn poll_timeout(&self) -> Option<Time>;
 
-    /// Exposes the node's membership and replicated state to the harness.
+    /// Exposes the node's membership and replicated state to the coordinator.
     fn view(&self) -> &dyn View;
 }
 

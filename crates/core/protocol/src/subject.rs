@@ -6,7 +6,7 @@ use bitflags::bitflags;
 
 use crate::{KeyExpiry, Transport};
 
-/// Everything that the harness knows about the code under test, with its settings applied.
+/// Everything that the coordinator knows about the code under test, with its settings applied.
 #[derive(Clone, Debug, Default)]
 pub struct Subject {
     /// Its name in results. Registering a protocol fills this in.

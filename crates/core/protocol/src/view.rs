@@ -32,7 +32,7 @@ impl Status {
     }
 }
 
-/// A node's view of membership and replicated state, which the harness compares with the ground truth.
+/// A node's view of membership and replicated state, which the coordinator compares with the ground truth.
 pub trait View {
     /// The status of a member. A node considers itself alive.
     fn status(&self, member: NodeId) -> Status;
@@ -87,7 +87,7 @@ pub trait View {
     }
 }
 
-/// A monotonic counter maintained by the protocol. The harness sums it across a node's generations.
+/// A monotonic counter maintained by the protocol. The coordinator sums it across a node's generations.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Counter {

@@ -57,7 +57,7 @@ pub(crate) enum Observation<'a> {
     /// A live node reported an event that the ground truth doesn't reflect yet. Writes and deliveries arrive
     /// as [`Wrote`](Self::Wrote) and [`Applied`](Self::Applied) instead.
     Reported { node: NodeId, event: Event },
-    /// A node issued a write other than an initial one. `request` is `None` if the harness didn't request it.
+    /// A node issued a write other than an initial one. `request` is `None` if the coordinator didn't request it.
     Wrote { node: NodeId, dot: Dot, request: Option<&'a WriteRequest> },
     /// Nodes applied or received a write that they had not lost before. A
     /// [`DeliveryBatch`](crate::DeliveryBatch) can be observed after events that followed it.

@@ -1,4 +1,4 @@
-//! What the harness and the backends pass to the recorder.
+//! What the coordinator and the backends pass to the recorder.
 
 mod delivery_batch;
 mod event;

@@ -1,7 +1,7 @@
 //! Turns a run's actions and events into a result.
 //!
 //! The [`Recorder`] maintains the ground truth (what actually happened) and forwards observations to the
-//! collectors, which each compute one group of metrics. This module handles the harness's actions (writes,
+//! collectors, which each compute one group of metrics. This module handles the coordinator's actions (writes,
 //! faults, joins and leaves), `events` handles node events, `inspection` the nodes' final state, and
 //! `eviction` drops finished writes to bound memory.
 

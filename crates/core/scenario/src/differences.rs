@@ -206,7 +206,7 @@ fn add_pairs(path: &str, value: &Value, pairs: &mut Pairs) {
 
 #[cfg(test)]
 mod tests {
-    use rumormill_models::FocaSettings;
+    use rumormill_alternatives::FocaSettings;
 
     use super::*;
     use crate::{ScenarioBuilder, testing};

@@ -312,7 +312,7 @@ pub(crate) fn is_file_name(name: &str) -> bool {
 }
 #[cfg(test)]
 mod tests {
-    use rumormill_models::{Coordinates, MemberlistSettings, Tags};
+    use rumormill_alternatives::{Coordinates, MemberlistSettings, Tags};
 
     use crate::testing;
 

@@ -2,7 +2,7 @@
 
 use std::fmt::Debug;
 
-use rumormill_models::{BaselineTiming, FocaSettings, MemberlistSettings};
+use rumormill_alternatives::{BaselineTiming, FocaSettings, MemberlistSettings};
 use rumormill_node::NodeSettings;
 use rumormill_protocol::Error;
 

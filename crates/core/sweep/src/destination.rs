@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use blake3::Hash;
-use rumormill_harness::Variant;
+use rumormill_coordinator::Variant;
 use rumormill_protocol::Error;
 use rumormill_report::{Detail, Export, Layout, export, histogram_files, summary_file_names, summary_files};
 use rumormill_results::{Histograms, Report, Run, RunEntry, Summary, SummaryKind};

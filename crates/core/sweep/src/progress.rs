@@ -5,7 +5,7 @@ use std::{
     sync::{Mutex, Weak},
 };
 
-use rumormill_harness::{LiveRun, Progress};
+use rumormill_coordinator::{LiveRun, Progress};
 use rumormill_protocol::{Error, units};
 use rumormill_results::Summary;
 

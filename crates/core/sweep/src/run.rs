@@ -6,7 +6,7 @@ use std::{
 };
 
 use blake3::Hash;
-use rumormill_harness::Variant;
+use rumormill_coordinator::Variant;
 use rumormill_protocol::Error;
 use rumormill_results::{Run, SummaryBuilder, differences};
 

@@ -15,7 +15,7 @@ use std::{
     time::Instant,
 };
 
-use rumormill_harness::{LiveRun, Progress, comparison};
+use rumormill_coordinator::{LiveRun, Progress, comparison};
 use rumormill_protocol::Error;
 use rumormill_results::{Run, Statistic, VerdictStatus, metric};
 use tracing::{debug, info};

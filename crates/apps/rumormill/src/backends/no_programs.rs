@@ -1,6 +1,6 @@
 //! Stub of the `programs` backend for builds that don't include it, such as on macOS.
 
-use rumormill_harness::Variant;
+use rumormill_coordinator::Variant;
 use rumormill_protocol::{Declaration, Error};
 use rumormill_scenario::Case;
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use rumormill_harness::{Registry, Variant};
+use rumormill_coordinator::{Registry, Variant};
 use rumormill_node::SyncStrategy;
 use rumormill_protocol::{Error, text::list};
 use rumormill_results::format::distinct;

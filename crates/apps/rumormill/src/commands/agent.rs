@@ -8,8 +8,8 @@ use std::{
 };
 
 use clap::Args;
+use rumormill_coordinator::{OUTAGE_MAX, Registry};
 use rumormill_fleet::{AgentOptions, LocalNodeHost};
-use rumormill_harness::{OUTAGE_MAX, Registry};
 use rumormill_protocol::Error;
 use rumormill_sweep::files::failed;
 

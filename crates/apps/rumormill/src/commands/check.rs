@@ -4,7 +4,7 @@
 mod library;
 
 use clap::{ArgGroup, Args};
-use rumormill_harness::Registry;
+use rumormill_coordinator::Registry;
 use rumormill_protocol::Error;
 
 use crate::{backends::programs, exit_code::SUCCESS};

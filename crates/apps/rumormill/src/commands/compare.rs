@@ -1,6 +1,6 @@
 //! `rumormill compare`: `run` with a default `--sync` axis.
 
-use rumormill_harness::Registry;
+use rumormill_coordinator::Registry;
 use rumormill_node::SyncStrategy;
 use rumormill_protocol::Error;
 use rumormill_results::format::distinct;

@@ -3,11 +3,11 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use rumormill_coordinator::Registry;
 use rumormill_diff::{
     ComparedPoint, Comparison, Conclusion, Criteria, Failures, InvalidResults, LoadComparison,
     SettingDifferences, Sides, split_by_setting,
 };
-use rumormill_harness::Registry;
 use rumormill_protocol::{Error, parse_fraction};
 use rumormill_report::{
     Detail, Export, Layout,

@@ -6,8 +6,8 @@ use clap::{
     Args,
     builder::{PossibleValuesParser, TypedValueParser},
 };
+use rumormill_coordinator::{cores, pool};
 use rumormill_epidemic::{CallSchedule, Epidemic, Prediction, Spread, StopRule, Theory, Trajectory};
-use rumormill_harness::{cores, pool};
 use rumormill_protocol::{Error, Unit, units};
 use rumormill_report::{Table, terminal};
 use serde_json::json;

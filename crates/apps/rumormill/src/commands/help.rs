@@ -3,7 +3,7 @@
 //! The values come from the registry and the crates that define them, so they can't go stale.
 
 use clap::{Arg, Command};
-use rumormill_harness::Registry;
+use rumormill_coordinator::Registry;
 use rumormill_hunt::Invariant;
 use rumormill_node::SyncStrategy;
 use rumormill_protocol::{SubjectKind, text::paragraph};

@@ -3,9 +3,9 @@
 use std::{path::Path, time::Duration};
 
 use clap::Args;
-use rumormill_external::LIBRARY;
-use rumormill_harness::{Progress, Registry};
+use rumormill_coordinator::{Progress, Registry};
 use rumormill_hunt::{Finding, Hunt, HuntReport, Invariant, Outcome, SearchEvent, fault_kinds};
+use rumormill_library::LIBRARY;
 use rumormill_protocol::Error;
 use rumormill_report::{Detail, Export, HTML, Layout, html};
 use rumormill_results::{Report, Run, metric};

@@ -1,7 +1,7 @@
 //! `rumormill load`: finds the highest write rate that a cluster sustains.
 
 use clap::{Arg, Args};
-use rumormill_harness::{Registry, Resources, Variant, comparison};
+use rumormill_coordinator::{Registry, Resources, Variant, comparison};
 use rumormill_load::{LoadTest, STATE_KEYS, add_defaults};
 use rumormill_node::SyncStrategy;
 use rumormill_protocol::{Error, ParseNumberError, parse_number};

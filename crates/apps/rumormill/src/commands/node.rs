@@ -6,7 +6,7 @@ mod http;
 use std::{net::SocketAddr, path::PathBuf, sync::Arc};
 
 use clap::Args;
-use rumormill_harness::Registry;
+use rumormill_coordinator::Registry;
 use rumormill_protocol::{Error, ErrorKind};
 use rumormill_standalone::{self as standalone, Node, NodeSettings, Options, SyncStrategy};
 use rumormill_sweep::files::failed;

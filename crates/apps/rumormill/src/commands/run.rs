@@ -1,7 +1,7 @@
 //! `rumormill run`: measures one scenario.
 
 use clap::Args;
-use rumormill_harness::Registry;
+use rumormill_coordinator::Registry;
 use rumormill_protocol::Error;
 
 use super::presets;
@@ -61,7 +61,7 @@ pub(crate) fn run(args: RunArgs, registry: &Registry) -> Result<u8, Error> {
 
 #[cfg(test)]
 mod tests {
-    use rumormill_harness::Variant;
+    use rumormill_coordinator::Variant;
     use rumormill_protocol::ErrorKind;
     use rumormill_scenario::{Clock, Mode, ScenarioBuilder};
 

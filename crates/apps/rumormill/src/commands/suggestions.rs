@@ -6,7 +6,7 @@ use clap::{
     Command,
     error::{ContextKind, ContextValue, ErrorKind},
 };
-use rumormill_harness::Registry;
+use rumormill_coordinator::Registry;
 use rumormill_node::SyncStrategy;
 use rumormill_protocol::{Error, text::list};
 use rumormill_scenario::{keys, presets};

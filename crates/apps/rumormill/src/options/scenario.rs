@@ -7,7 +7,7 @@ use std::{
 
 use clap::Args;
 use humantime::format_duration;
-use rumormill_harness::Registry;
+use rumormill_coordinator::Registry;
 use rumormill_input::{read_trace, read_values};
 use rumormill_node::SyncStrategy;
 use rumormill_protocol::{Error, parse_bytes_per_second};

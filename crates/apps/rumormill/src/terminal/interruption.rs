@@ -11,7 +11,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rumormill_harness::{Interrupted, ignores_hangups};
+use rumormill_coordinator::{Interrupted, ignores_hangups};
 use rumormill_protocol::Error;
 use tokio::{runtime, signal};
 
@@ -36,7 +36,7 @@ pub(crate) fn watch(quiet: bool) -> Result<(), Error> {
 
 /// Kills all library subprocesses and exits.
 fn exit_now() {
-    rumormill_external::kill_all();
+    rumormill_library::kill_all();
     bar::erase();
     process::exit(ENDED_BY_SIGNAL);
 }

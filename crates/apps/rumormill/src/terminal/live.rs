@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use rumormill_harness::{LiveStatus, LiveWrites, LoadLevel, MachineLoad};
+use rumormill_coordinator::{LiveStatus, LiveWrites, LoadLevel, MachineLoad};
 use rumormill_protocol::units;
 use rumormill_results::format::write_rate;
 

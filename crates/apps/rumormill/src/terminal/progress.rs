@@ -9,7 +9,7 @@ use std::{
 
 use humantime::format_duration;
 use indicatif::{ProgressBar, ProgressStyle};
-use rumormill_harness::{LiveStatus, Phase};
+use rumormill_coordinator::{LiveStatus, Phase};
 use rumormill_protocol::{printable, printable_lines};
 
 use super::{
@@ -257,7 +257,7 @@ impl<W: Write> Display<W> {
 
 #[cfg(test)]
 mod tests {
-    use rumormill_harness::{LiveWrites, LoadLevel, MachineLoad};
+    use rumormill_coordinator::{LiveWrites, LoadLevel, MachineLoad};
     use rumormill_protocol::Time;
 
     use super::*;

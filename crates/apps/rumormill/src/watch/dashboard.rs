@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex, Weak};
 
 use indicatif::ProgressBar;
-use rumormill_harness::{LiveRun, Variant};
+use rumormill_coordinator::{LiveRun, Variant};
 use rumormill_report::{
     Layout,
     chart::{Timeline, Track, load::step_charts},

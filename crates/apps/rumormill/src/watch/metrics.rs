@@ -1,6 +1,6 @@
 //! Live metrics for Prometheus.
 
-use rumormill_harness::{LiveStatus, Phase};
+use rumormill_coordinator::{LiveStatus, Phase};
 use rumormill_report::export::Exposition;
 use rumormill_results::Histogram;
 

@@ -9,7 +9,7 @@ use rumormill::{
         ProtocolSpec, StartParams, Time, View, Wire,
     },
 };
-use rumormill_harness::NoProgress;
+use rumormill_coordinator::NoProgress;
 use rumormill_node::{Config, Message, Node, NodeSettings};
 use serde_json::Value;
 use tempfile::TempDir;

@@ -10,7 +10,7 @@ use serde::Deserialize;
 
 /// The crates of `core`. Each one can depend only on those before it.
 const CORE: [&str; 9] =
-    ["protocol", "scenario", "input", "net", "results", "report", "recorder", "harness", "sweep"];
+    ["protocol", "scenario", "input", "net", "results", "report", "recorder", "coordinator", "sweep"];
 
 #[derive(Deserialize)]
 struct Metadata {
@@ -109,16 +109,16 @@ fn each_kind_of_wrong_dependency_is_found() {
     for (user, used) in [
         ("core/net", "core/report"),
         ("core/report", "core/recorder"),
-        ("analysis/diff", "core/harness"),
+        ("analysis/diff", "core/coordinator"),
         ("core/sweep", "protocols/node"),
         ("core/sweep", "backends/sim"),
-        ("protocols/models", "core/scenario"),
-        ("protocols/models", "protocols/node"),
+        ("protocols/alternatives", "core/scenario"),
+        ("protocols/alternatives", "protocols/node"),
         ("backends/local", "backends/sim"),
         ("backends/local", "protocols/node"),
         ("analysis/load", "apps/rumormill"),
         ("analysis/hunt", "clap"),
-        ("apps/standalone", "core/harness"),
+        ("apps/standalone", "core/coordinator"),
     ] {
         let mut wrong = graph.clone();
         wrong.get_mut(user).expect("the crate exists").insert(used.to_owned());

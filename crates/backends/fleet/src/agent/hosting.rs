@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use rumormill_harness::{Cluster, NodeFactory, Registry};
+use rumormill_coordinator::{Cluster, NodeFactory, Registry};
 use rumormill_local::{BoundSockets, HostCapacityCheck, LocalCluster, LocalSpec, NodeAssignment};
 use rumormill_protocol::{Error, NodeId};
 use rumormill_scenario::{Case, Protocols};

@@ -3,7 +3,7 @@
 //! The nodes never stop sending, so a round counts arrivals over a window that begins earlier and ends later
 //! than the window for sends. A packet in flight can thus hide a loss, and only a very late one counts as lost.
 
-use rumormill_harness::{PacketCounts, SocketCounts};
+use rumormill_coordinator::{PacketCounts, SocketCounts};
 
 /// The counts at the start of both windows. A round ends with [`end_sending`](Self::end_sending) on all
 /// agents, followed by [`end_receiving`](Self::end_receiving).

@@ -9,7 +9,7 @@ use std::{
     time::Duration,
 };
 
-use rumormill_harness::{Action, Cluster, TimedEvent, UsageMeter, UsageSampler};
+use rumormill_coordinator::{Action, Cluster, TimedEvent, UsageMeter, UsageSampler};
 use rumormill_protocol::{Error, NodeId, Time, WarmBoot};
 use rumormill_results::{Histogram, MachineUsage};
 use tracing::{debug, trace};

@@ -6,7 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rumormill_harness::{
+use rumormill_coordinator::{
     DeliveryBatch, contacts, environment, machine_cores, raise_descriptor_limit, warm_boot,
 };
 use rumormill_local::{BoundSockets, SpareSockets};

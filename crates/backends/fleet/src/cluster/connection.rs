@@ -11,7 +11,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rumormill_harness::OUTAGE_MAX;
+use rumormill_coordinator::OUTAGE_MAX;
 use rumormill_protocol::Error;
 use tracing::debug;
 

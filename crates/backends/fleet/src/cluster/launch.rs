@@ -9,7 +9,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rumormill_harness::{Cluster, RemoteCluster, TransportSetup};
+use rumormill_coordinator::{Cluster, RemoteCluster, TransportSetup};
 use rumormill_net::tls::real;
 use rumormill_protocol::{Error, ErrorKind, Time};
 use tracing::info;

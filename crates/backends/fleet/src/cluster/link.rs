@@ -6,7 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rumormill_harness::{Action, CounterSnapshot};
+use rumormill_coordinator::{Action, CounterSnapshot};
 use rumormill_protocol::{Error, NodeId, Time};
 use rumormill_results::{AgentResult, Histogram, MachineUsage};
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use rumormill_harness::CounterSnapshot;
+use rumormill_coordinator::CounterSnapshot;
 use rumormill_results::{CpuQuota, MachineUsage};
 
 use super::{FleetCluster, link::AgentHandle};

@@ -7,7 +7,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rumormill_harness::{
+use rumormill_coordinator::{
     Cluster, CounterSnapshot, DeliveryBatch, MeasurementSchedule, OUTAGE_MAX, ProgressSample, RemoteCluster,
 };
 use rumormill_protocol::{Error, Time};

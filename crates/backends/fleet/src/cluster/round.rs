@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use rumormill_harness::{Cluster, RemoteCluster};
+use rumormill_coordinator::{Cluster, RemoteCluster};
 use rumormill_protocol::Error;
 use rumormill_results::{FleetResult, Histogram, NetworkLoss};
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use rumormill_harness::{Action, Impairment};
+use rumormill_coordinator::{Action, Impairment};
 use rumormill_protocol::{Command, NodeId, NodeSet, WarmBoot};
 use serde::{Deserialize, Serialize};
 
@@ -122,7 +122,7 @@ impl EncodedAction {
 mod tests {
     use std::time::Duration;
 
-    use rumormill_harness::ClockRate;
+    use rumormill_coordinator::ClockRate;
     use rumormill_protocol::Contact;
 
     use super::*;

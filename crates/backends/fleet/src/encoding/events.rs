@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use rumormill_harness::TimedEvent;
+use rumormill_coordinator::TimedEvent;
 use rumormill_protocol::{Event, NodeId, Time};
 use serde::{Deserialize, Serialize};
 

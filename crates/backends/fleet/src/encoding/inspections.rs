@@ -2,7 +2,7 @@
 
 use std::iter;
 
-use rumormill_harness::Inspection;
+use rumormill_coordinator::Inspection;
 use rumormill_protocol::{NodeId, Status};
 use serde::{Deserialize, Serialize};
 

@@ -5,7 +5,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
 };
 
-use rumormill_harness::{DeliveryBatch, TimedEvent};
+use rumormill_coordinator::{DeliveryBatch, TimedEvent};
 use rumormill_protocol::{Dot, Event, NodeId, Time};
 use serde::{Deserialize, Serialize};
 

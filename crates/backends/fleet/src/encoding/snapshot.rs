@@ -1,6 +1,6 @@
 //! Delta encoding of counter snapshots.
 
-use rumormill_harness::{CounterSnapshot, InterfaceCounter, NodeProgress, NodeSnapshot, Stall};
+use rumormill_coordinator::{CounterSnapshot, InterfaceCounter, NodeProgress, NodeSnapshot, Stall};
 use rumormill_net::TrafficCounters;
 use rumormill_results::Histogram;
 use serde::{Deserialize, Serialize};

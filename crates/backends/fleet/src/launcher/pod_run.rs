@@ -8,7 +8,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rumormill_harness::Interrupted;
+use rumormill_coordinator::Interrupted;
 use rumormill_protocol::Error;
 use serde_json::Value;
 use tracing::info;

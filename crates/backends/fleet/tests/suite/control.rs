@@ -9,11 +9,11 @@ use std::{
 };
 
 use expect_test::expect;
+use rumormill_coordinator::{
+    Action, Cluster, CounterSnapshot, Inspection, NodeSnapshot, RemoteCluster, TimedEvent, TransportSetup,
+};
 use rumormill_fleet::{
     AgentOptions, AgentPipe, AgentSetup, AgentSpawner, FleetCluster, FleetSpec, LaunchParams, NodeHost, serve,
-};
-use rumormill_harness::{
-    Action, Cluster, CounterSnapshot, Inspection, NodeSnapshot, RemoteCluster, TimedEvent, TransportSetup,
 };
 use rumormill_local::BoundSockets;
 use rumormill_node::NodeSettings;

@@ -2,11 +2,11 @@
 
 use std::{collections::VecDeque, net::SocketAddr, ops::Range, time::Duration};
 
-use rumormill_fleet::{EventQueue, encode_report};
-use rumormill_harness::{
+use rumormill_coordinator::{
     Action, BootedCluster, Cluster, CounterSnapshot, DeliveryBatch, Inspection, MeasurementSchedule,
     NoProgress, Registry, RemoteCluster, StateQuery, StateReport, TimedEvent, network,
 };
+use rumormill_fleet::{EventQueue, encode_report};
 use rumormill_protocol::{Dot, Error, Event, NodeId, Time, mix};
 use rumormill_results::{MetricGroup, Run, metric};
 use rumormill_scenario::Case;

@@ -11,7 +11,7 @@ use std::{
     time::Duration,
 };
 
-use rumormill_harness::{Action, StallMonitor, thread_cpu_time};
+use rumormill_coordinator::{Action, StallMonitor, thread_cpu_time};
 use rumormill_protocol::{Command, Time};
 use rumormill_recorder::INITIAL_WRITE;
 use tokio::{

@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use rumormill_harness::{Action, thread_cpu_time};
+use rumormill_coordinator::{Action, thread_cpu_time};
 use rumormill_protocol::{NodeId, Time};
 
 use super::{

@@ -6,7 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rumormill_harness::{Action, Cluster, CounterSnapshot};
+use rumormill_coordinator::{Action, Cluster, CounterSnapshot};
 use rumormill_local::{BoundSockets, LocalCluster, NodeAssignment};
 use rumormill_net::{NetworkConfig, frame, server_name, tls::real::Authority};
 use rumormill_protocol::{Command, ConnectionEvent, Event, IpVersion, MessageCategory, NodeId, Status, Time};
@@ -90,7 +90,7 @@ fn nodes_receive_all_sent_packets() {
         command_all(&mut cluster, &Command::Leave);
 
         let totals = |snapshot: &CounterSnapshot| {
-            let sum = |count: fn(&rumormill_harness::NodeSnapshot) -> u64| {
+            let sum = |count: fn(&rumormill_coordinator::NodeSnapshot) -> u64| {
                 snapshot.nodes.iter().map(count).sum::<u64>()
             };
             let sent = (

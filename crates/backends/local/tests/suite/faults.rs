@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use rumormill_harness::{Action, ClockRate, Cluster, Impairment};
+use rumormill_coordinator::{Action, ClockRate, Cluster, Impairment};
 use rumormill_local::LocalCluster;
 use rumormill_net::{NetworkConfig, TrafficCounters};
 use rumormill_protocol::{Command, ConnectionEvent, IpVersion, NodeId, WarmBoot};

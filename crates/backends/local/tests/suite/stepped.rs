@@ -4,7 +4,7 @@
 
 use std::{net::UdpSocket, time::Duration};
 
-use rumormill_harness::{Action, Cluster};
+use rumormill_coordinator::{Action, Cluster};
 use rumormill_local::{LocalCluster, LocalSpec};
 use rumormill_net::NetworkConfig;
 use rumormill_protocol::{NodeId, Time};

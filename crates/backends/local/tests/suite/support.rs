@@ -5,7 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rumormill_harness::{Action, Cluster, CounterSnapshot};
+use rumormill_coordinator::{Action, Cluster, CounterSnapshot};
 use rumormill_local::{LocalCluster, LocalSpec};
 use rumormill_net::NetworkConfig;
 use rumormill_protocol::{Command, NodeId, WarmBoot, make_nodes};

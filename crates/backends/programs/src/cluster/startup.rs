@@ -13,7 +13,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rumormill_harness::{Resources, StallMonitor};
+use rumormill_coordinator::{Resources, StallMonitor};
 use rumormill_protocol::{Error, ErrorKind, NodeId};
 use rumormill_results::Histogram;
 use tracing::info;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use rumormill_harness::{Action, Cluster, StateQuery, StateReport};
+use rumormill_coordinator::{Action, Cluster, StateQuery, StateReport};
 use rumormill_net::WriterStatus;
 use rumormill_protocol::{Command, Dot, Entry, NodeId, WarmBoot, WriteMetadata};
 

@@ -5,7 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rumormill_harness::{Action, Cluster, CounterSnapshot};
+use rumormill_coordinator::{Action, Cluster, CounterSnapshot};
 use rumormill_net::{
     NetworkConfig, QuicTemplate,
     tls::null,

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use rumormill_harness::{Action, ClockRate, ProgressSample};
+use rumormill_coordinator::{Action, ClockRate, ProgressSample};
 use rumormill_net::NetworkConfig;
 use rumormill_protocol::{Command, IpVersion};
 

@@ -1,6 +1,6 @@
 //! Nodes that are down send nothing, but a graceful leave still gets out.
 
-use rumormill_harness::NoProgress;
+use rumormill_coordinator::NoProgress;
 use rumormill_protocol::SubjectKind;
 use rumormill_sim::build_variant;
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use rumormill_harness::Variant;
+use rumormill_coordinator::Variant;
 use rumormill_scenario::presets;
 use rumormill_sim::Sim;
 

@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use rumormill_harness::{Action, ClockRate, Cluster, Impairment, TimedEvent};
+use rumormill_coordinator::{Action, ClockRate, Cluster, Impairment, TimedEvent};
 use rumormill_protocol::{Command, Event, MessageCategory, NodeId, NodeSet, Status};
 
 use crate::support::{Fidelity, Plan, act, run_for};

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use rand::RngExt;
-use rumormill_harness::{Action, Cluster};
+use rumormill_coordinator::{Action, Cluster};
 use rumormill_net::{NetworkConfig, TrafficCounters};
 use rumormill_protocol::{Command, Event, IpVersion, Time, seeded_rng};
 

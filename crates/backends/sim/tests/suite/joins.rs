@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use rumormill_harness::{Action, Cluster, Impairment};
+use rumormill_coordinator::{Action, Cluster, Impairment};
 use rumormill_protocol::{Command, NodeId, Status};
 
 use crate::support::{Fidelity, Plan, act, run_for, with_sync};

@@ -1,6 +1,6 @@
 //! Memory estimates.
 
-use rumormill_harness::NodeFactory;
+use rumormill_coordinator::NodeFactory;
 use rumormill_scenario::Case;
 use rumormill_sim::Sim;
 

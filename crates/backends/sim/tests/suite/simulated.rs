@@ -1,13 +1,13 @@
 //! Runs a scenario in virtual time.
 
-use rumormill_harness::{NoProgress, Registry};
+use rumormill_coordinator::{NoProgress, Registry};
 use rumormill_results::Run;
 use rumormill_scenario::ScenarioBuilder;
 use rumormill_sim::build_variant;
 
 /// The built-in protocols.
 pub(crate) fn registry() -> Registry {
-    Registry::new([rumormill_node::all(), rumormill_models::all()])
+    Registry::new([rumormill_node::all(), rumormill_alternatives::all()])
 }
 
 /// Simulates a single-variant scenario.

@@ -2,8 +2,8 @@
 
 use std::{sync::Arc, time::Duration};
 
-use rumormill_harness::{Action, Cluster};
-use rumormill_models::{Memberlist, MemberlistConfig, MemberlistSettings};
+use rumormill_alternatives::{Memberlist, MemberlistConfig, MemberlistSettings};
+use rumormill_coordinator::{Action, Cluster};
 use rumormill_net::{NetworkConfig, TrafficCounters};
 use rumormill_protocol::{
     Command, Event, IpVersion, MessageCategory, NodeId, PoolConfig, Status, WarmBoot, make_nodes,

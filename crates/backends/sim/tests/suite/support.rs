@@ -5,7 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rumormill_harness::{Action, Cluster, NodeSnapshot, TimedEvent};
+use rumormill_coordinator::{Action, Cluster, NodeSnapshot, TimedEvent};
 use rumormill_net::{NetworkConfig, Path, QuicTemplate, Zones, tls::null, transport};
 use rumormill_node::{Config, Node, SharedCache, SyncStrategy};
 use rumormill_protocol::{Command, IpVersion, NodeId, PoolConfig, WarmBoot, make_nodes};

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use rumormill_harness::{NoProgress, Variant};
+use rumormill_coordinator::{NoProgress, Variant};
 use rumormill_results::{Run, metric};
 use rumormill_sim::Sim;
 

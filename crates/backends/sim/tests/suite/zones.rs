@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use rand::{RngExt, seq::SliceRandom};
-use rumormill_harness::{Action, Cluster};
+use rumormill_coordinator::{Action, Cluster};
 use rumormill_net::{Path, Zones};
 use rumormill_node::{Config, SyncStrategy};
 use rumormill_protocol::{Command, Dot, Event, NodeId, seeded_rng};

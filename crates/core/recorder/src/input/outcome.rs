@@ -40,7 +40,7 @@ pub enum Ending {
     CutOff,
 }
 
-/// The facts about a run that only the harness knows.
+/// The facts about a run that only the coordinator knows.
 #[derive(Debug, Default)]
 pub struct RunOutcome {
     /// Cluster startup metrics.

@@ -112,7 +112,7 @@ impl Spread {
     }
 }
 
-/// A write that the harness has asked a node to issue.
+/// A write that the coordinator has asked a node to issue.
 #[derive(Debug)]
 pub(crate) struct WriteRequest {
     pub(crate) writer: NodeId,

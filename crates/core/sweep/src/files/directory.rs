@@ -8,7 +8,7 @@ use std::{
     time::SystemTime,
 };
 
-use rumormill_harness::Lock;
+use rumormill_coordinator::Lock;
 use rumormill_protocol::Error;
 use rumormill_report::Export;
 

@@ -3,7 +3,7 @@
 
 use std::{fs, path::Path};
 
-use rumormill_harness::{IN_PROGRESS_LOGS_DIR, Variant, host_name, is_log, log_name};
+use rumormill_coordinator::{IN_PROGRESS_LOGS_DIR, Variant, host_name, is_log, log_name};
 use rumormill_protocol::Error;
 
 use super::{RunDirectory, inventory};

@@ -1,6 +1,6 @@
 //! Decides which runs share the machine, and how many threads each gets.
 
-use rumormill_harness::{Resources, SPARE_DESCRIPTORS, cores};
+use rumormill_coordinator::{Resources, SPARE_DESCRIPTORS, cores};
 
 /// The size of the default ephemeral port range (RFC 6335), which macOS uses.
 const DYNAMIC_PORTS: u64 = 16_384;

@@ -5,7 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rumormill_harness::LiveStatus;
+use rumormill_coordinator::LiveStatus;
 
 pub(super) struct Tracker {
     runs: Vec<TrackedRun>,

@@ -6,7 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rumormill_harness::{Interrupted, LiveRun, LiveStatus, Phase, Progress};
+use rumormill_coordinator::{Interrupted, LiveRun, LiveStatus, Phase, Progress};
 use rumormill_protocol::Error;
 use rumormill_results::Run;
 

@@ -1,7 +1,7 @@
 //! The consistency check finds the planted bugs, with no false positives.
 
 use rumormill_buggy::Bug;
-use rumormill_harness::{NoProgress, Registry};
+use rumormill_coordinator::{NoProgress, Registry};
 use rumormill_results::{NotChecked, Run, metric};
 
 const RESTART: &str = r#"fault=[{at = "5s", kind = "restart", for = "5s", nodes = [3]}]"#;

@@ -1,7 +1,7 @@
 //! The correct protocol upholds all invariants under every fault, and each planted bug violates one.
 
 use rumormill_buggy::Bug;
-use rumormill_harness::{NoProgress, Registry};
+use rumormill_coordinator::{NoProgress, Registry};
 use rumormill_results::{Anomaly, AnomalyKind, Run, metric};
 
 /// Simulates 8 nodes with these faults.

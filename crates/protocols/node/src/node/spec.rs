@@ -1,4 +1,4 @@
-//! Integration with the harness: configuration, connection parameters and resource estimates.
+//! Integration with the coordinator: configuration, connection parameters and resource estimates.
 
 use std::{sync::Arc, time::Duration};
 

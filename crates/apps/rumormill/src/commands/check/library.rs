@@ -1,8 +1,8 @@
 //! `check --library`: a conformance test for adapters, the subprocesses that connect third-party gossip
 //! libraries to the simulator.
 
-use rumormill_external::LIBRARY;
-use rumormill_harness::{Registry, Variant};
+use rumormill_coordinator::{Registry, Variant};
+use rumormill_library::LIBRARY;
 use rumormill_protocol::{Error, units};
 use rumormill_results::{AnomalyKind, Run, code, metric};
 use rumormill_scenario::key;

@@ -171,7 +171,7 @@ impl Snapshot {
         overlay(boot_logs.map(|log| (log[0].dot.writer, log)), changed).filter(|(_, log)| !log.is_empty())
     }
 
-    /// Exposes all logs to a reader, such as the harness when it compares replicas.
+    /// Exposes all logs to a reader, such as the coordinator when it compares replicas.
     pub(crate) fn stored_state(&self) -> StoredState<'_> {
         let logs =
             self.all_changed_logs().map(|(writer, log)| (writer, Cow::Borrowed(log.decoded()))).collect();

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use expect_test::expect;
-use rumormill_harness::Variant;
-use rumormill_harness::{Interrupted, NoProgress, Registry};
+use rumormill_coordinator::Variant;
+use rumormill_coordinator::{Interrupted, NoProgress, Registry};
 use rumormill_protocol::{Error, ErrorKind};
 use rumormill_results::{AnomalyKind, Metric, NotChecked, Run, metric};
 
@@ -16,9 +16,9 @@ fn simulate(command: &str) -> Result<Run, Error> {
 
 fn registry(command: &str) -> Registry {
     let interrupted: Interrupted = Arc::new(|| false);
-    Registry::new([rumormill_external::all(
+    Registry::new([rumormill_library::all(
         &[command.to_owned()],
-        rumormill_external::Purpose::Test,
+        rumormill_library::Purpose::Test,
         &interrupted,
     )])
 }

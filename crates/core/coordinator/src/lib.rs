@@ -1,4 +1,5 @@
-//! Runs a scenario and produces a result, independently of any particular protocol or backend.
+//! The coordinator: takes a cluster through a case and produces its result, whatever the protocol or backend. To
+//! launch nodes on other hosts, it relies on the `fleet` backend (`crates/backends/fleet`).
 //!
 //! Start with [`Variant`], which binds one case of a matrix to a [`NodeFactory`] from the protocol
 //! [`Registry`] and to a [`Backend`]. The backend starts the nodes as a [`Cluster`], and [`BootedCluster`]

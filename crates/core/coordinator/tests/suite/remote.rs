@@ -2,7 +2,7 @@
 
 use std::{collections::VecDeque, net::SocketAddr, time::Duration};
 
-use rumormill_harness::{
+use rumormill_coordinator::{
     Action, BootedCluster, Cluster, CounterSnapshot, DeliveryBatch, Inspection, MeasurementSchedule,
     NoProgress, RemoteCluster, TimedEvent,
 };

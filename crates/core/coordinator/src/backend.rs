@@ -1,4 +1,4 @@
-//! The interface between the harness and the backends that run nodes.
+//! The interface between the coordinator and the backends that run nodes.
 
 use std::{fmt, sync::Arc};
 
@@ -40,7 +40,7 @@ pub trait Backend: fmt::Display + Send + Sync {
         Ok(())
     }
 
-    /// Roughly the highest write rate that the harness can record, if that may limit a load test.
+    /// Roughly the highest write rate that the coordinator can record, if that may limit a load test.
     fn recordable_writes_per_second(&self, _scenario: &Case) -> Option<f64> {
         None
     }

@@ -2,7 +2,7 @@
 
 use std::{cell::Cell, rc::Rc, time::Duration};
 
-use rumormill_harness::{BootedCluster, LiveStatus, Phase, Progress, Stall};
+use rumormill_coordinator::{BootedCluster, LiveStatus, Phase, Progress, Stall};
 use rumormill_node::NodeSettings;
 use rumormill_protocol::{Observations, Time};
 use rumormill_results::{AnomalyKind, Run, Statistic, VerdictStatus, metric};

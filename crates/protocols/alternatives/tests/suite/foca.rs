@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::world::{BOOT_VERSION, World, contact, only, seconds};
 use proptest::prelude::*;
-use rumormill_models::{BaselineTiming, Foca, FocaConfig, FocaPacket, FocaSettings};
+use rumormill_alternatives::{BaselineTiming, Foca, FocaConfig, FocaPacket, FocaSettings};
 use rumormill_protocol::{Command, Dot, Event, MessageCategory, NodeId, Protocol, Status, Wire};
 
 /// Raises `retransmit_mult` so that updates reach every node. With the default of 4, about 1% miss them.

@@ -9,7 +9,7 @@ use std::{
     time::Duration,
 };
 
-use rumormill_harness::{
+use rumormill_coordinator::{
     Action, Cluster, CounterSnapshot, Impairment, Inspection, NodeSnapshot, Stall, TimedEvent,
 };
 use rumormill_protocol::{

@@ -4,7 +4,9 @@ use std::{sync::Arc, time::Duration};
 
 use crate::world::{BOOT_VERSION, World, contact, only, seconds};
 use proptest::prelude::*;
-use rumormill_models::{Memberlist, MemberlistConfig, MemberlistPacket, MemberlistSettings, Switch, Tags};
+use rumormill_alternatives::{
+    Memberlist, MemberlistConfig, MemberlistPacket, MemberlistSettings, Switch, Tags,
+};
 use rumormill_protocol::{
     Command, Dot, Event, MessageCategory, NodeId, Output, Protocol, RejectReason, Settings, StartParams,
     Status, Time, WarmBoot, Wire,

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::world::{BOOT_VERSION, DELAY, World, only, seconds};
-use rumormill_models::{BaselineTiming, Central, CentralConfig};
+use rumormill_alternatives::{BaselineTiming, Central, CentralConfig};
 use rumormill_protocol::{Command, Event, MessageCategory, NodeId, Protocol, Status};
 
 fn warm(count: u32) -> World<Central> {

@@ -1,4 +1,4 @@
-//! Clusters whose nodes are hosted by *agents*: rumormill processes that the harness reaches over a TCP
+//! Clusters whose nodes are hosted by *agents*: rumormill processes that the coordinator reaches over a TCP
 //! control connection.
 
 use std::{ops::Range, time::Duration};

@@ -32,7 +32,7 @@ pub const LIBRARY: &str = "library";
 /// Returns whether the user has interrupted the run.
 pub type InterruptCheck = Arc<dyn Fn() -> bool + Send + Sync>;
 
-/// What the harness needs to know about a library. All `[node]` keys are also passed to it as
+/// What the coordinator needs to know about a library. All `[node]` keys are also passed to it as
 /// strings.
 #[derive(Clone, Debug, PartialEq, SmartDefault, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]

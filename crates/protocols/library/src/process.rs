@@ -194,7 +194,7 @@ impl LibraryProcess {
         loop {
             let line = match child.read_line() {
                 Ok(line) => line,
-                // The harness sees the interrupt too, and will stop the run.
+                // The coordinator sees the interrupt too, and will stop the run.
                 Err(ReadError::Interrupted) => return self.child = None,
                 Err(why @ ReadError::Exited) => {
                     return self.fail(RuntimeFailureKind::Crash(None), &why.to_string());
