@@ -3,10 +3,11 @@
 use std::{sync::Arc, time::Duration};
 
 use expect_test::expect;
-use rumormill_buggy::Bug;
 use rumormill_coordinator::Registry;
 use rumormill_hunt::{Finding, Hunt, HuntReport, Invariant, Outcome, fault_kinds};
 use rumormill_scenario::{Fault, FaultKind};
+
+use crate::buggy::{self, Bug};
 
 /// Returns the most important finding for these settings.
 fn hunt(settings: &[&str], nodes: Option<usize>) -> Finding {
@@ -16,7 +17,7 @@ fn hunt(settings: &[&str], nodes: Option<usize>) -> Finding {
 }
 
 fn search(settings: &[&str], nodes: Option<usize>, kinds: Vec<FaultKind>, budget: Duration) -> HuntReport {
-    let registry = Registry::new([rumormill_buggy::all(), rumormill_alternatives::all()]);
+    let registry = Registry::new([buggy::all(), rumormill_alternatives::all()]);
     let mut conditions = registry.builder();
     settings.iter().for_each(|setting| conditions.set(setting).expect("a setting"));
 

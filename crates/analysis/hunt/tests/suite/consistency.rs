@@ -1,15 +1,16 @@
 //! The consistency check finds the planted bugs, with no false positives.
 
-use rumormill_buggy::Bug;
 use rumormill_coordinator::{NoProgress, Registry};
 use rumormill_results::{NotChecked, Run, metric};
+
+use crate::buggy::{self, Bug};
 
 const RESTART: &str = r#"fault=[{at = "5s", kind = "restart", for = "5s", nodes = [3]}]"#;
 
 /// Simulates 6 nodes with 5 keys each for 30 s, with three seeds. Node 3 issues the only write at 20 s.
 fn runs(bug: Bug, settings: &[&str]) -> [Run; 3] {
     [1, 2, 3].map(|seed| {
-        let registry = Registry::new([rumormill_buggy::all()]);
+        let registry = Registry::new([buggy::all()]);
         let mut builder = registry.builder();
         builder.set("on=sim").expect("a backend");
         builder.apply_preset("idle").expect("a preset");

@@ -9,7 +9,7 @@ use smart_default::SmartDefault;
 
 choices! {
     /// A planted bug. Each description starts with the fault that triggers it.
-    pub enum Bug {
+    pub(crate) enum Bug {
         /// The protocol is correct.
         None = "none",
         /// Always: node 1 doesn't forward writes to its second child, and anti-entropy is disabled.
@@ -64,7 +64,7 @@ choices! {
 
 choices! {
     /// A harmless change that must not be reported as a regression.
-    pub enum CodeChange {
+    pub(crate) enum CodeChange {
         /// No change.
         None = "none",
         /// Nodes send heartbeats at different offsets within the interval.

@@ -9,11 +9,11 @@ mod message;
 
 use std::sync::Arc;
 
-pub use bug::{Bug, CodeChange};
+pub(crate) use bug::Bug;
 use heartbeats::Heartbeats;
 use rumormill_protocol::{AnySpec, spec};
 
-/// Returns this crate's only protocol, `heartbeats`.
-pub fn all() -> Vec<Arc<dyn AnySpec>> {
+/// Returns the protocol, named `heartbeats`.
+pub(crate) fn all() -> Vec<Arc<dyn AnySpec>> {
     vec![spec::<Heartbeats>()]
 }

@@ -1,12 +1,13 @@
 //! The correct protocol upholds all invariants under every fault, and each planted bug violates one.
 
-use rumormill_buggy::Bug;
 use rumormill_coordinator::{NoProgress, Registry};
 use rumormill_results::{Anomaly, AnomalyKind, Run, metric};
 
+use crate::buggy::{self, Bug};
+
 /// Simulates 8 nodes with these faults.
 fn run(bug: Bug, faults: &str) -> Run {
-    let registry = Registry::new([rumormill_buggy::all()]);
+    let registry = Registry::new([buggy::all()]);
     let mut builder = registry.builder();
     builder.set("on=sim").expect("a backend");
     builder.apply_preset("idle").expect("a preset");

@@ -14,7 +14,7 @@ use rumormill_protocol::{
     ProtocolSpec, RejectReason, StartParams, Status, StoredState, Time, Transport, View, WriteMetadata,
 };
 
-use crate::{
+use super::{
     bug::{Bug, CodeChange, HeartbeatSettings},
     message::{HeartbeatMessage, HeartbeatWrite},
 };

@@ -1,4 +1,0 @@
-//! Integration tests, combined into one binary to save link time.
-
-mod consistency;
-mod invariants;
