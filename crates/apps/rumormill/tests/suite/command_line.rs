@@ -2,6 +2,7 @@
 
 use std::process::Output;
 
+use rumormill_protocol::SubjectKind;
 use serde_json::Value;
 
 use crate::support;
@@ -32,7 +33,9 @@ fn no_arguments_and_the_help_command_print_help() {
 #[test]
 fn the_help_lists_each_protocol_and_preset() {
     let registry = rumormill::standard_registry();
-    let names: Vec<_> = registry.names(SubjectKind::Linked).chain(rumormill_scenario::presets()).collect();
+    let names =
+        [Vec::from_iter(registry.names(SubjectKind::Linked)), Vec::from_iter(rumormill_scenario::presets())]
+            .concat();
     for command in ["run", "compare", "hunt"] {
         let help = printed(&format!("{command} --help"), 0);
         for name in &names {

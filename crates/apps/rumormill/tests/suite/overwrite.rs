@@ -213,13 +213,18 @@ fn a_half_replaced_result_is_readable_and_resumable() {
     let dir = dir.path();
     let out = dir.join("out");
     assert_succeeds(dir, &format!("{SHORT} --repetitions 2"));
-    assert_succeeds(dir, &format!("{SHORT}/.replacing --seed 2"));
+    assert_succeeds(dir, &format!("{SHORT}/.rumormill-replacing --seed 2"));
     fs::remove_file(out.join("delta-r2/series.csv")).expect("it exists");
-    fs::copy(out.join(".replacing/runs.csv"), out.join("runs.csv")).expect("writable");
-    let new: Vec<_> = results(&out.join(".replacing")).into_values().collect();
+    fs::copy(out.join(".rumormill-replacing/runs.csv"), out.join("runs.csv")).expect("writable");
+    let new: Vec<_> = results(&out.join(".rumormill-replacing")).into_values().collect();
 
     let printed = output(dir, "report out").stdout;
     assert!(String::from_utf8_lossy(&printed).contains("1 × 1"));
+
+    fs::write(out.join("summary.csv"), "mine").expect("writable");
+    assert!(!output(dir, &format!("{SHORT} --seed 2 --resume")).status.success());
+    assert_eq!(fs::read_to_string(out.join("summary.csv")).expect("it stays"), "mine");
+    fs::remove_file(out.join("summary.csv")).expect("it exists");
 
     assert_succeeds(dir, &format!("{SHORT} --seed 2 --resume"));
     assert!(results(&out).into_values().eq(new), "only the new run remains, and it wasn't repeated");

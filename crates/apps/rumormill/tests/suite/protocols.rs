@@ -214,7 +214,7 @@ fn the_help_names_each_protocol() {
         let output = clean_command(binary()).args([command, "--help"]).output();
         let help = String::from_utf8(output.expect("the program runs").stdout).expect("text");
         for protocol in rumormill::standard_registry().protocols().iter() {
-            assert!(help.contains(protocol.name), "{command} --help is missing {}", protocol.name);
+            assert!(help.contains(protocol.name()), "{command} --help is missing {}", protocol.name());
         }
     }
 }

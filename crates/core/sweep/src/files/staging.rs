@@ -21,15 +21,20 @@ use super::{
 };
 
 /// The subdirectory for files that nobody needs if the command dies.
-const SCRATCH: &str = ".saving";
+const SCRATCH: &str = ".rumormill-saving";
 
 /// The subdirectory of a complete result, while it replaces the old one.
-const COMPLETE: &str = ".replacing";
+const COMPLETE: &str = ".rumormill-replacing";
 
 /// Where to read the result in `directory` from.
 pub fn current(directory: &Path) -> PathBuf {
-    let complete = confined::safe_join(directory, COMPLETE).ok().filter(|path| path.is_dir());
-    complete.unwrap_or_else(|| directory.to_owned())
+    replacement(directory).unwrap_or_else(|| directory.to_owned())
+}
+
+/// The complete result that has yet to replace the one in `directory`.
+fn replacement(directory: &Path) -> Option<PathBuf> {
+    let complete = confined::safe_join(directory, COMPLETE).ok()?;
+    fs::read_dir(&complete).ok()?.next().map(|_| complete)
 }
 
 /// The files of a run's directory.
@@ -76,8 +81,7 @@ pub(crate) fn settle(out_dir: &RunDirectory) -> Result<(), Error> {
     remove_scratch(out_dir);
 
     let path = out_dir.path();
-    let complete = path.join(COMPLETE);
-    if complete.is_dir() {
+    if let Some(complete) = replacement(path) {
         inventory::remove(&inventory::files(out_dir), path)?;
         link_all(&complete, path).and_then(|()| fs::rename(&complete, path.join(SCRATCH))).map_err(
             |error| failed(&format!("failed to replace the result in {}", path.display()), &error),
@@ -90,8 +94,14 @@ pub(crate) fn settle(out_dir: &RunDirectory) -> Result<(), Error> {
 /// Makes everything below `from` appear in `to` as well, ending with the summary.
 fn link_all(from: &Path, to: &Path) -> io::Result<()> {
     if !from.is_dir() {
-        // An earlier attempt may have got this far, and some file systems have no hard links.
-        let _ = fs::remove_file(to);
+        // An earlier attempt may have left all or part of this file. Anything else belongs to the user.
+        if let Ok(existing) = fs::read(to) {
+            if !fs::read(from)?.starts_with(&existing) {
+                return Err(io::Error::other(format!("`{}` is in the way", to.display())));
+            }
+            fs::remove_file(to)?;
+        }
+        // Some file systems have no hard links.
         return fs::hard_link(from, to).or_else(|_| fs::copy(from, to).map(drop));
     }
 

@@ -6,7 +6,7 @@ use std::{
 };
 
 use rumormill_protocol::Error;
-use rumormill_results::Summary;
+use rumormill_results::{Summary, SummaryKind};
 use serde::Deserialize;
 
 use super::result::check_version;
@@ -34,6 +34,11 @@ pub fn read(directory: &Path) -> Result<Option<Summary>, Error> {
     check_version(Summary::FILE, schema_version, Summary::SCHEMA_VERSION)?;
 
     let summary: Summary = serde_json::from_slice(&content).map_err(malformed)?;
+    // If a diff passed for runs, its baseline would be compared with itself.
+    let has_baseline = summary.rows.iter().any(|row| row.variant.split(' ').next() == Some("old"));
+    if summary.kind == SummaryKind::Runs && summary.scenario == "diff" && has_baseline {
+        return Err(Error::input("summary.json holds a diff, but its `kind` doesn't say so"));
+    }
     if summary.runs.len() > RUNS_MAX {
         return Err(Error::input(format!(
             "summary.json has {} runs, over the limit of {RUNS_MAX}",
