@@ -1,8 +1,7 @@
 //! The differences between two results, metric by metric.
 
 use derive_more::Display;
-use rumormill_protocol::Unit;
-use rumormill_results::{Metric, Value};
+use rumormill_results::{Metric, Unit, Value};
 use serde::Serialize;
 
 use crate::{Sides, statistics::TTest};

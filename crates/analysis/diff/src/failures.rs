@@ -2,8 +2,7 @@
 
 use std::{collections::BTreeSet, fmt};
 
-use rumormill_protocol::{Unit, text::list};
-use rumormill_results::{Check, ThresholdResult};
+use rumormill_results::{Check, ThresholdResult, Unit, text::list};
 
 /// The metrics, rows and thresholds that failed. `Display` names them in one line.
 #[derive(Clone, Debug, Default)]

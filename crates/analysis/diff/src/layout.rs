@@ -2,7 +2,6 @@
 
 use std::{cmp::Reverse, collections::BTreeSet};
 
-use rumormill_protocol::{text::list, units};
 use rumormill_report::{
     Detail, Layout, Table,
     export::markdown,
@@ -11,6 +10,8 @@ use rumormill_report::{
 use rumormill_results::{
     Report, Row, Summary,
     metric::{self, AcrossSeeds},
+    text::list,
+    units,
 };
 
 use crate::{

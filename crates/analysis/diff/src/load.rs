@@ -1,14 +1,14 @@
 //! Compares the sustained rates of two load tests.
 
-use rumormill_protocol::{Unit, units};
 use rumormill_report::{
     Layout, Table,
     layout::{Block, Fact, describe_clusters, with_warning_markers},
 };
 use rumormill_results::{
-    Check, LimitCause, LoadResult, Metric, Run, Summary, Threshold, ThresholdResult, Value, Warning,
+    Check, LimitCause, LoadResult, Metric, Run, Summary, Threshold, ThresholdResult, Unit, Value, Warning,
     format::{NO_VALUE, distinct, time, write_rate},
     metric::{self, RegressionRule},
+    units,
 };
 use rumormill_scenario::Protocols;
 use serde::Serialize;

@@ -5,9 +5,8 @@
 //! it is zero in every old run and positive in every new one. The metric table gives some
 //! metrics a stricter [`RegressionRule`].
 
-use rumormill_protocol::Unit;
 use rumormill_results::{
-    Better, Metric, MetricGroup, Run, Threshold, Value,
+    Better, Metric, MetricGroup, Run, Threshold, Unit, Value,
     format::distinct,
     main_message_types,
     metric::{self, RegressionRule},

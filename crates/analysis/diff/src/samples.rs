@@ -1,7 +1,6 @@
 //! Extracts a metric's samples from both sides and tests their difference.
 
-use rumormill_protocol::Unit;
-use rumormill_results::{Metric, Run, Value};
+use rumormill_results::{Metric, Run, Unit, Value};
 
 use crate::{
     Sides,

@@ -1,7 +1,6 @@
 //! Applies `--threshold` to a comparison, and turns its findings into failed checks.
 
-use rumormill_protocol::Unit;
-use rumormill_results::{Check, Metric, Statistic, Summary, Threshold, ThresholdResult, Value};
+use rumormill_results::{Check, Metric, Statistic, Summary, Threshold, ThresholdResult, Unit, Value};
 
 use crate::{
     ComparedMetric, ComparedPoint, Criteria, Diff, Sides, failures::Outcomes, report::find_row,

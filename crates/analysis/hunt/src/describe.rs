@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use humantime::format_duration;
 use rumormill_coordinator::SpecialNodes;
-use rumormill_protocol::{text::list, units};
+use rumormill_results::{text::list, units};
 use rumormill_scenario::{Direction, Fault, FaultKind};
 
 use crate::{

@@ -4,8 +4,8 @@
 
 use std::time::Duration;
 
-use rumormill_protocol::{Error, RuntimeFailureKind, units};
-use rumormill_results::{Anomaly, Run};
+use rumormill_protocol::{Error, RuntimeFailureKind};
+use rumormill_results::{Anomaly, Run, units};
 use rumormill_scenario::{Case, key};
 
 use crate::{

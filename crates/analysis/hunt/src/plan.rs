@@ -2,7 +2,8 @@
 
 use std::{fmt, time::Duration};
 
-use rumormill_protocol::{RandomStream, derive_seed, seeded_rng, text::list};
+use rumormill_protocol::{RandomStream, derive_seed, seeded_rng};
+use rumormill_results::text::list;
 use rumormill_scenario::Case;
 
 use crate::{

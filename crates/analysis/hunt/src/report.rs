@@ -4,8 +4,8 @@
 
 use std::{collections::BTreeSet, fmt, time::Duration};
 
-use rumormill_protocol::{
-    Error,
+use rumormill_protocol::Error;
+use rumormill_results::{
     text::{WIDTH, list, paragraph},
     units,
 };

@@ -2,11 +2,11 @@
 
 use std::fmt;
 
-use rumormill_protocol::{SubjectKind, Unit, units};
+use rumormill_protocol::SubjectKind;
 use rumormill_results::{
-    FleetResult, LoadStep, Metric, Run, StepPurpose, Threshold, Value,
+    FleetResult, LoadStep, Metric, Run, StepPurpose, Threshold, Unit, Value,
     format::{distinct, writes_per_second},
-    metric,
+    metric, units,
 };
 
 use crate::search::NextStep;

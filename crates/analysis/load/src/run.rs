@@ -1,9 +1,9 @@
 //! Measures and saves the steps of all variants.
 
 use rumormill_coordinator::{Registry, Variant};
-use rumormill_protocol::{Error, Unit};
+use rumormill_protocol::Error;
 use rumormill_results::{
-    Invocation, LoadStep, Report, Run, Statistic, StepPurpose, Summary, SummaryBuilder,
+    Invocation, LoadStep, Report, Run, Statistic, StepPurpose, Summary, SummaryBuilder, Unit,
     format::{write_rate, writes_per_second},
     metric,
 };

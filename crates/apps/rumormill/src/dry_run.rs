@@ -2,12 +2,12 @@
 
 use rumormill_coordinator::{Registry, ResourceNeeds, Variant, comparison};
 use rumormill_local::cores_with_headroom;
-use rumormill_protocol::{Error, units};
+use rumormill_protocol::Error;
 use rumormill_report::{
     layout::{Fact, describe_clusters},
     terminal,
 };
-use rumormill_results::Conditions;
+use rumormill_results::{Conditions, units};
 use rumormill_scenario::{Mode, changed_settings};
 
 use crate::{

@@ -9,8 +9,8 @@ use rumormill_coordinator::{
     usable_cores,
 };
 use rumormill_local::{Capacity, HostCapacityCheck, PortRange, SpareSockets, check_processes, threads};
-use rumormill_protocol::{Error, ErrorKind, units};
-use rumormill_results::Run;
+use rumormill_protocol::{Error, ErrorKind};
+use rumormill_results::{Run, units};
 use rumormill_scenario::Case;
 use serde::{Deserialize, Serialize};
 

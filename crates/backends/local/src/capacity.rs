@@ -3,8 +3,9 @@
 //! "Real" nodes use actual UDP sockets, as opposed to the simulator's network.
 
 use rumormill_coordinator::{ResourceNeeds, Resources, Variant, describe_size, usable_cores};
-use rumormill_protocol::{Error, Footprint, IpVersion, units};
+use rumormill_protocol::{Error, Footprint, IpVersion};
 use rumormill_recorder::{BUSY_SATURATED_FRACTION, BUSY_WARNING_FRACTION};
+use rumormill_results::units;
 use rumormill_scenario::Case;
 
 use crate::{estimate, packet_cost::PacketCost, socket::addresses};

@@ -1,8 +1,9 @@
 //! Checks whether one host of a fleet can run its assigned nodes.
 
 use rumormill_coordinator::{ResourceNeeds, Resources, Variant, usable_cores};
-use rumormill_protocol::{Error, Footprint, units};
+use rumormill_protocol::{Error, Footprint};
 use rumormill_recorder::BUSY_SATURATED_FRACTION;
+use rumormill_results::units;
 use rumormill_scenario::Case;
 
 use crate::{Capacity, SpareSockets, cores_with_headroom, estimate, packet_cost::PacketCost};

@@ -3,7 +3,8 @@
 //! A program is an unmodified third-party executable, such as Serf, that runs as a node.
 
 use rumormill_coordinator::{Resources, SPARE_DESCRIPTORS, describe_size};
-use rumormill_protocol::{Error, units};
+use rumormill_protocol::Error;
+use rumormill_results::units;
 use rumormill_scenario::Case;
 
 use crate::DESCRIPTORS_PER_NODE;

@@ -1,7 +1,8 @@
 //! Memory and CPU time estimates for a simulation.
 
 use rumormill_coordinator::{NodeFactory, describe_size};
-use rumormill_protocol::{Error, units};
+use rumormill_protocol::Error;
+use rumormill_results::units;
 use rumormill_scenario::{Case, Mode};
 
 use crate::Sim;

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use rumormill_protocol::{Error, units};
-use rumormill_results::{Severity::Warning, format::distinct, problem_if};
+use rumormill_protocol::Error;
+use rumormill_results::{Severity::Warning, format::distinct, problem_if, units};
 use rumormill_scenario::Mode;
 
 use crate::{Progress, Variant, busy_fraction, workload::dictionary};

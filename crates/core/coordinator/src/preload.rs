@@ -8,9 +8,9 @@ use std::{
     time::Duration,
 };
 
-use rumormill_protocol::{Command, Dot, Entry, Event, Key, NodeId, units};
+use rumormill_protocol::{Command, Dot, Entry, Event, Key, NodeId};
 use rumormill_recorder::INITIAL_WRITE;
-use rumormill_results::{Problem, Severity::Invalid, code};
+use rumormill_results::{Problem, Severity::Invalid, code, units};
 use rumormill_scenario::Case;
 
 use crate::{

@@ -21,7 +21,7 @@ use std::{
 };
 
 use ring::digest::{Context, SHA256};
-use rumormill_protocol::{Error, units};
+use rumormill_protocol::{Error, format_count};
 use rumormill_scenario::{Trace, TraceWindow};
 
 use self::{
@@ -37,7 +37,7 @@ fn node_is_down_error(name: &str) -> Error {
 
 fn check_limit(count: usize, max: usize, what: &str) -> Result<(), Error> {
     if count > max {
-        let problem = format!("more than {} {what}", units::count(max as u64));
+        let problem = format!("more than {} {what}", format_count(max as u64));
         return Err(Error::input(problem)
             .hint("choose a smaller part with `--from` and `--duration`, or filter the trace"));
     }

@@ -9,7 +9,7 @@ use std::{
 };
 
 use ring::digest::{Context, SHA256};
-use rumormill_protocol::{Error, Value, units};
+use rumormill_protocol::{Error, Value, format_count};
 use rumormill_scenario::ValueFile;
 
 use crate::file::{blame_file, decompress, hex};
@@ -117,7 +117,7 @@ fn is_hidden(path: &Path) -> bool {
 }
 
 fn too_many_error() -> Error {
-    Error::input(format!("there are more than {} values", units::count(ValueFile::COUNT_MAX as u64)))
+    Error::input(format!("there are more than {} values", format_count(ValueFile::COUNT_MAX as u64)))
         .hint("use a smaller sample")
 }
 

@@ -19,7 +19,6 @@ mod link_config;
 mod node_set;
 mod output;
 mod parse;
-mod printable;
 mod protocol;
 mod random;
 mod serde_message;
@@ -27,10 +26,7 @@ pub mod settings;
 mod spec;
 mod stored;
 mod subject;
-pub mod text;
 mod time;
-mod unit;
-pub mod units;
 mod view;
 mod wire;
 
@@ -52,10 +48,9 @@ pub use link_config::{BACKLOG_BYTES, PoolConfig, idle_connections};
 pub use node_set::NodeSet;
 pub use output::{Channel, ConnectionEvent, Output, Transport};
 pub use parse::{
-    ParseNumberError, parse_bytes, parse_bytes_per_second, parse_count, parse_duration, parse_fraction,
-    parse_number, to_integer,
+    ParseNumberError, format_count, parse_bytes, parse_bytes_per_second, parse_count, parse_duration,
+    parse_fraction, parse_micros, parse_number, to_integer,
 };
-pub use printable::{is_hidden, printable, printable_lines};
 pub use protocol::{ExternalRuntime, Protocol, RuntimeFailure, RuntimeFailureKind, StartParams};
 /// Sampling methods for [`Random`].
 pub use rand::RngExt;
@@ -66,7 +61,6 @@ pub use spec::{ClusterShape, ProtocolSpec};
 pub use stored::{KeyExpiry, StoredState};
 pub use subject::{Features, Observations, Subject, SubjectKind, SuspicionTimeout, SyncStrategyInfo, WarmUp};
 pub use time::Time;
-pub use unit::Unit;
 pub use view::{Counter, QueueStats, Status, View};
 pub use wire::{
     DecodeError, Length, MAX_MESSAGE_BYTES, MessageSizes, Reader, Sink, Wire, length, put_address, put_bytes,

@@ -16,14 +16,14 @@ pub struct ParseNumberError {
 }
 
 impl ParseNumberError {
-    pub(crate) fn new(text: &str, expected: &'static str) -> Self {
+    fn new(text: &str, expected: &'static str) -> Self {
         Self { text: text.to_owned(), expected }
     }
 }
 
 /// A unit suffix worth `factor` × 10^`exponent` base units.
 #[derive(Clone, Copy)]
-pub(crate) struct Suffix {
+struct Suffix {
     name: &'static str,
     exponent: i32,
     factor: f64,
@@ -66,7 +66,7 @@ const BITS: &[Suffix] = &[
 ];
 
 /// Time units, relative to one microsecond.
-pub(crate) const MICROS: &[Suffix] =
+const MICROS: &[Suffix] =
     &[Suffix::decimal("us", 0), Suffix::decimal("µs", 0), Suffix::decimal("ms", 3), Suffix::decimal("s", 6)];
 
 /// 2^53, up to which an `f64` represents every integer exactly.
@@ -126,7 +126,7 @@ pub fn to_integer(number: f64) -> Option<u64> {
 }
 
 /// Parses a finite number with one of these units, and returns it in the base unit.
-pub(crate) fn with_suffix(text: &str, suffixes: &[Suffix]) -> Option<f64> {
+fn with_suffix(text: &str, suffixes: &[Suffix]) -> Option<f64> {
     with_matching_suffix(text, suffixes, str::eq)
 }
 
@@ -177,10 +177,37 @@ impl From<ParseNumberError> for crate::Error {
         Self::input(error.to_string())
     }
 }
+
+/// The inverse of [`parse_count`], with thousands separators: `12,345`.
+pub fn format_count(count: u64) -> String {
+    let digits = count.to_string();
+    let mut grouped = String::with_capacity(digits.len() + digits.len() / 3);
+    for (index, digit) in digits.chars().enumerate() {
+        if index > 0 && (digits.len() - index).is_multiple_of(3) {
+            grouped.push(',');
+        }
+        grouped.push(digit);
+    }
+    grouped
+}
+
+/// Parses a duration such as `1.5 s` or `2 min 5 s` into microseconds.
+///
+/// # Errors
+/// Fails if `text` is not a duration.
+pub fn parse_micros(text: &str) -> Result<f64, ParseNumberError> {
+    if let Some(micros) = with_suffix(text, MICROS) {
+        return Ok(micros);
+    }
+    match parse_duration(text) {
+        Ok(duration) => Ok(duration.as_nanos() as f64 / 1e3),
+        Err(_) => Err(ParseNumberError::new(text, "a duration such as 3ms, 3s or 3min")),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::units;
 
     #[test]
     fn counts_accept_commas_and_si_suffixes() {
@@ -210,24 +237,5 @@ mod tests {
         assert_eq!(parse_bytes("1.1 kB"), Ok(1_100.0));
         assert_eq!(parse_bytes("64KiB"), Ok(65_536.0));
         assert_eq!(parse_bytes_per_second("10mbit"), Ok(1_250_000.0));
-    }
-
-    #[test]
-    fn formatted_numbers_round_trip() {
-        for count in [0, 999, 1_000, 12_345_678, u64::MAX] {
-            assert_eq!(parse_count(&units::count(count)), Ok(count));
-        }
-
-        for value in [0.0, 0.25, 57.0, 1_230.0, 4.5e6, 7.5e9, 2.5e12, 3e15] {
-            assert_eq!(parse_bytes(&units::bytes(value)), Ok(value));
-            assert_eq!(parse_bytes_per_second(&units::bytes_per_second(value)), Ok(value));
-            assert_eq!(parse_bytes_per_second(&units::bits_per_second(value)), Ok(value));
-            assert_eq!(parse_number(&units::significant(value)), Ok(value));
-        }
-        for value in [-0.5, 0.0, 0.000_4, 0.123, 1.0] {
-            assert_eq!(parse_fraction(&units::percent(value)), Ok(value));
-            assert_eq!(parse_fraction(&units::change(value)), Ok(value));
-            assert_eq!(parse_number(&units::precise(value)), Ok(value));
-        }
     }
 }

@@ -175,20 +175,20 @@ pub fn cluster_wide(schema: &mut Schema) {
 macro_rules! choices {
     (
         $(#[$attribute:meta])+
-        pub enum $Name:ident { $($(#[$description:meta])+ $Variant:ident = $name:literal,)+ }
+        $visibility:vis enum $Name:ident { $($(#[$description:meta])+ $Variant:ident = $name:literal,)+ }
     ) => {
         $(#[$attribute])+
         #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize, schemars::JsonSchema)]
-        pub enum $Name {
+        $visibility enum $Name {
             $($(#[$description])+ #[serde(rename = $name)] $Variant,)+
         }
 
         impl $Name {
             /// All values, in declaration order.
-            pub const ALL: &'static [Self] = &[$(Self::$Variant,)+];
+            $visibility const ALL: &'static [Self] = &[$(Self::$Variant,)+];
 
             /// The name used in scenarios.
-            pub const fn name(self) -> &'static str {
+            $visibility const fn name(self) -> &'static str {
                 match self {
                     $(Self::$Variant => $name,)+
                 }

@@ -12,8 +12,7 @@ mod table;
 use base64::{Engine, prelude::BASE64_STANDARD};
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 use ring::digest::{SHA256, digest};
-use rumormill_protocol::is_hidden;
-use rumormill_results::Invocation;
+use rumormill_results::{Invocation, is_hidden};
 
 use crate::{
     chart::STYLESHEET,

@@ -1,7 +1,6 @@
 //! Linear, logarithmic and percentile axis scales.
 
-use rumormill_protocol::Unit;
-use rumormill_results::{Value, format};
+use rumormill_results::{Unit, Value, format};
 
 /// Maps values to positions on an axis.
 #[derive(Clone, Copy, Debug, PartialEq)]

@@ -4,7 +4,7 @@ mod histograms;
 mod table;
 
 use console::Style;
-use rumormill_protocol::{
+use rumormill_results::{
     printable,
     text::{paragraph, width},
 };

@@ -1,6 +1,6 @@
 //! Compact number formats for axes, parameters and conditions, which drop trailing zeros.
 
-use rumormill_protocol::units;
+use crate::units;
 
 /// The placeholder for a value that wasn't measured.
 pub const NO_VALUE: &str = "–";

@@ -7,16 +7,22 @@
 pub mod format;
 mod histogram;
 pub mod metric;
+mod printable;
 mod run;
 mod summary;
+pub mod text;
 mod threshold;
+mod unit;
+pub mod units;
 mod warning;
 
 pub use self::{
     histogram::*,
     metric::{Better, Level, Metric, MetricGroup, Metrics, Statistic, Value, mean},
+    printable::*,
     run::*,
     summary::*,
     threshold::*,
+    unit::Unit,
     warning::*,
 };

@@ -7,8 +7,10 @@ mod values;
 use std::{fmt, sync::LazyLock};
 
 use derive_more::Display;
-use rumormill_protocol::{MessageCategory, Observations, Unit};
+use rumormill_protocol::{MessageCategory, Observations};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _};
+
+use crate::Unit;
 
 pub use self::{
     mean::mean,

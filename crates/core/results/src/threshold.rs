@@ -4,9 +4,9 @@ mod check;
 
 use std::fmt;
 
-use rumormill_protocol::{Error, Unit};
+use rumormill_protocol::Error;
 
-use crate::{Better, Metric, MetricGroup, Run, metric};
+use crate::{Better, Metric, MetricGroup, Run, Unit, metric};
 
 pub use self::check::*;
 

@@ -2,13 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rumormill_protocol::text::shortened;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use toml::{Table, Value};
 
 use crate::{
     Case, Protocols, Scenario, keys, paths, protocols::PRESET, settings::network::SIMULATED_LATENCY,
+    shortened,
 };
 
 /// Keys that every report shows in its title.

@@ -61,6 +61,7 @@ pub use limits::REAL_FULL_STATE_NODES_MAX;
 pub use matrix::Matrix;
 pub use mode::{BackendKind, Clock, Mode};
 pub use node_selector::NodeSelector;
+pub use paths::shortened;
 pub use plan::FaultPlan;
 pub use planned_fault::PlannedFault;
 pub use preset::{PRESETS, description, presets};

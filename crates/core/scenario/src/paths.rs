@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 
-use rumormill_protocol::{Error, text::shortened};
+use rumormill_protocol::Error;
 use toml::{Table, Value};
 
 /// Arrays of tables whose keys can be set or swept by path.
@@ -88,4 +88,13 @@ pub(crate) fn invalid_value(path: &str, value: &Value, expected: impl Display) -
     };
     let error = Error::input(format!("invalid value {} for `{path}`", shortened(&text)));
     error.hint(format!("expected {expected}")).with_key(path)
+}
+
+/// Truncates `text` to 60 characters plus an ellipsis, for use in messages.
+pub fn shortened(text: &str) -> String {
+    const SHOWN_CHARS: usize = 60;
+    match text.char_indices().nth(SHOWN_CHARS) {
+        Some((end, _)) => format!("{}…", &text[..end]),
+        None => text.to_owned(),
+    }
 }

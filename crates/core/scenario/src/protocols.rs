@@ -8,7 +8,6 @@ use std::{
 use rumormill_protocol::{
     ClusterShape, Declaration, Error, NodeSetup, Preset, Settings, Subject, SubjectKind,
     settings::{ResolvedSettings, SYNC, Syntax, choice_schema},
-    text::shortened,
 };
 use schemars::{Schema, json_schema};
 use serde_json::Value as Json;
@@ -18,6 +17,7 @@ use toml::{Table, Value};
 use crate::{
     ScenarioKey, keys,
     paths::{self, invalid_value},
+    shortened,
 };
 
 /// Maximum edit distance at which an unknown name is treated as a typo.

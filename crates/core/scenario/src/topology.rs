@@ -87,8 +87,10 @@ mod tests {
     fn topology_description_includes_source_and_max_latency() {
         for file in TOPOLOGIES {
             let longest = scenario(&[&format!("topology={}", file.name)]).expect("a topology").latency_max();
-            let longest = rumormill_protocol::units::duration_us(longest.as_micros() as u64);
-            assert!(preset::description(file.text).contains(&longest), "{}: {longest}", file.name);
+            let (_, stated) = preset::description(file.text).split_once("Up to ").expect("a latency");
+            let (stated, _) = stated.split_once(" one way").expect("a latency");
+            let stated = rumormill_protocol::parse_duration(stated).expect("a duration");
+            assert!(stated.abs_diff(longest) < longest / 200, "{}: {longest:?}", file.name);
         }
 
         let description = preset::description(TOPOLOGIES[2].text);

@@ -6,8 +6,8 @@ use std::{
 };
 
 use rumormill_coordinator::{LiveRun, Progress};
-use rumormill_protocol::{Error, units};
-use rumormill_results::Summary;
+use rumormill_protocol::Error;
+use rumormill_results::{Summary, units};
 
 /// Extends the per-run [`Progress`] callbacks with events about the whole sweep.
 pub trait SweepProgress: Progress {

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use rumormill_coordinator::{Registry, Variant};
 use rumormill_node::SyncStrategy;
-use rumormill_protocol::{Error, text::list};
-use rumormill_results::format::distinct;
+use rumormill_protocol::Error;
+use rumormill_results::{format::distinct, text::list};
 use rumormill_scenario::{is_used, key};
 
 /// `unused` has the unused settings of each variant.

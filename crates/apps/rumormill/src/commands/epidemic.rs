@@ -8,8 +8,9 @@ use clap::{
 };
 use rumormill_coordinator::{cores, pool};
 use rumormill_epidemic::{CallSchedule, Epidemic, Prediction, Spread, StopRule, Theory, Trajectory};
-use rumormill_protocol::{Error, Unit, units};
+use rumormill_protocol::Error;
 use rumormill_report::{Table, terminal};
+use rumormill_results::{Unit, units};
 use serde_json::json;
 use strum::{ParseError, VariantNames};
 

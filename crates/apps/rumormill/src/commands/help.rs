@@ -6,8 +6,9 @@ use clap::{Arg, Command};
 use rumormill_coordinator::Registry;
 use rumormill_hunt::Invariant;
 use rumormill_node::SyncStrategy;
-use rumormill_protocol::{SubjectKind, text::paragraph};
+use rumormill_protocol::SubjectKind;
 use rumormill_report::MAIN_HISTOGRAMS;
+use rumormill_results::text::paragraph;
 use rumormill_scenario::{presets, topologies};
 
 use crate::{backends::programs, terminal::output};

@@ -63,7 +63,7 @@ pub(crate) fn run(args: RunArgs, registry: &Registry) -> Result<u8, Error> {
 mod tests {
     use rumormill_coordinator::Variant;
     use rumormill_protocol::ErrorKind;
-    use rumormill_scenario::{Clock, Mode, ScenarioBuilder};
+    use rumormill_scenario::Mode;
 
     use super::*;
     use crate::commands::{CliCommand, parse};

@@ -8,7 +8,8 @@ use clap::{
 };
 use rumormill_coordinator::Registry;
 use rumormill_node::SyncStrategy;
-use rumormill_protocol::{Error, text::list};
+use rumormill_protocol::Error;
+use rumormill_results::text::list;
 use rumormill_scenario::{keys, presets};
 
 /// Commands that users are likely to guess, and their equivalents.

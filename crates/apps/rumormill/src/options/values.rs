@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use rumormill_node::SyncStrategy;
-use rumormill_protocol::{Error, parse_count, parse_duration, units};
+use rumormill_protocol::{Error, parse_count, parse_duration};
+use rumormill_results::units;
 
 /// A malformed option value. The message is shown as a hint.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]

@@ -8,7 +8,8 @@ use std::{
     sync::OnceLock,
 };
 
-use rumormill_protocol::{Error, printable};
+use rumormill_protocol::Error;
+use rumormill_results::printable;
 use tracing_subscriber::{filter::Targets, fmt, layer::SubscriberExt};
 
 use super::output;

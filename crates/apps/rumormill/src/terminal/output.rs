@@ -5,8 +5,9 @@
 use std::io::{self, ErrorKind, Write};
 
 use console::{StyledObject, Term, style};
-use rumormill_protocol::{Error, printable, printable_lines, text};
+use rumormill_protocol::Error;
 use rumormill_report::{Layout, terminal};
+use rumormill_results::{printable, printable_lines, text};
 use rumormill_sweep::files::failed;
 
 /// Longer lines are hard to read, even if the terminal has room for them.

@@ -10,7 +10,7 @@ use std::{
 use humantime::format_duration;
 use indicatif::{ProgressBar, ProgressStyle};
 use rumormill_coordinator::{LiveStatus, Phase};
-use rumormill_protocol::{printable, printable_lines};
+use rumormill_results::{printable, printable_lines};
 
 use super::{
     Pace, bar,

@@ -2,7 +2,7 @@
 
 use std::{fs, path::Path};
 
-use rumormill_protocol::Unit;
+use rumormill_results::Unit;
 
 use crate::support::{command, raw_command, summary};
 

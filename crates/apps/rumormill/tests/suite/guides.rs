@@ -9,7 +9,7 @@
 //! - `toml wan.toml` is a file for the following commands, and `toml >>wan.toml` appends to it.
 //! - `yaml steps` is a GitHub workflow whose commands run.
 
-use std::{fs, os::unix::fs::symlink, path::Path, sync::Mutex, thread};
+use std::{collections::BTreeSet, fs, os::unix::fs::symlink, path::Path, sync::Mutex, thread};
 
 use regex_lite::{Captures, Regex};
 

@@ -2,7 +2,7 @@
 
 use std::{fs, path::Path};
 
-use rumormill_protocol::units::percent;
+use rumormill_results::units::percent;
 use serde_json::Value;
 
 use crate::support::{

@@ -222,7 +222,7 @@ pub(crate) fn mask_numbers(text: &str) -> String {
         .split_whitespace()
         .map(|word| if word.contains(|c: char| c.is_ascii_digit()) { "#" } else { word })
         .collect();
-    rumormill_protocol::text::paragraph(100, "", &words.join(" "))
+    rumormill_results::text::paragraph(100, "", &words.join(" "))
 }
 
 /// The bandwidth of each message type in a run or a row.

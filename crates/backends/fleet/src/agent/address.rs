@@ -8,7 +8,8 @@ use std::{
 
 use ipnet::IpNet;
 use nix::sys::socket::SockaddrIn6;
-use rumormill_protocol::{Error, IpVersion, text::list};
+use rumormill_protocol::{Error, IpVersion};
+use rumormill_results::text::list;
 use serde::{Deserialize, Serialize};
 
 /// Environment variables holding the address of the host that launched this agent. Slurm's comes first

@@ -7,7 +7,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rumormill_protocol::{Error, units};
+use rumormill_protocol::Error;
+use rumormill_results::units;
 
 use super::{FleetSpec, WaitPolicy, connection::Connection};
 use crate::{AgentSpawner, join_errors};

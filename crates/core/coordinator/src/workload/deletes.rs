@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use rumormill_protocol::{NodeId, Time, units::count};
-use rumormill_results::{Problem, Severity::Warning, problem_if};
+use rumormill_protocol::{NodeId, Time};
+use rumormill_results::{Problem, Severity::Warning, problem_if, units::count};
 
 use super::{
     Writers,

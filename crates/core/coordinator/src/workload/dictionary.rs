@@ -2,11 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use rumormill_protocol::{
-    Error, NodeId, Value, mix,
+use rumormill_protocol::{Error, NodeId, Value, mix};
+use rumormill_results::{
+    Problem,
+    Severity::Warning,
+    problem_if,
     units::{self, bytes},
 };
-use rumormill_results::{Problem, Severity::Warning, problem_if};
 use rumormill_scenario::Case;
 
 use super::entries;

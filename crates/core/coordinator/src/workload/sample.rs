@@ -5,8 +5,8 @@
 
 use std::collections::BTreeSet;
 
-use rumormill_protocol::{MessageCategory, Value, units::count};
-use rumormill_results::{Problem, Run, SEVERE_ERROR, Severity::Warning, Statistic, metric};
+use rumormill_protocol::{MessageCategory, Value};
+use rumormill_results::{Problem, Run, SEVERE_ERROR, Severity::Warning, Statistic, metric, units::count};
 use rumormill_scenario::Case;
 
 /// The relative error in bandwidth that deserves a warning.

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use rumormill_protocol::{Error, MAX_KEY_BYTES, parse_duration, text::shortened};
-use rumormill_scenario::{MembershipChange, TraceValue};
+use rumormill_protocol::{Error, MAX_KEY_BYTES, parse_duration};
+use rumormill_scenario::{MembershipChange, TraceValue, shortened};
 use serde::{Deserialize, Serialize};
 use time::{OffsetDateTime, format_description::well_known::Rfc3339};
 

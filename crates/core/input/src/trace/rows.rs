@@ -2,7 +2,8 @@
 
 use std::io::{BufRead, Read};
 
-use rumormill_protocol::{Error, text::shortened};
+use rumormill_protocol::Error;
+use rumormill_scenario::shortened;
 use serde::{Deserialize, Deserializer, de};
 use serde_json::value::RawValue;
 

@@ -7,7 +7,9 @@ use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error};
 use toml::Value;
 
-use crate::{parse_bytes, parse_count, parse_duration, parse_fraction, parse_number, to_integer, units};
+use crate::{
+    format_count, parse_bytes, parse_count, parse_duration, parse_fraction, parse_number, to_integer,
+};
 
 /// An integer, which may be written as a count such as `"10k"` or a size such as `"1kB"`.
 pub type Integer<const MIN: usize, const MAX: usize, T = usize> = As<IntegerIn<MIN, MAX, T>>;
@@ -111,7 +113,7 @@ impl<const MIN: usize, const MAX: usize, T: TryFrom<u64> + TryInto<i64>> Syntax 
 
     fn schema() -> Schema {
         let expected =
-            format!("an integer from {} to {}", units::count(MIN as u64), units::count(MAX as u64));
+            format!("an integer from {} to {}", format_count(MIN as u64), format_count(MAX as u64));
         range_schema("integer", MIN as f64, MAX as f64, &expected)
     }
 }

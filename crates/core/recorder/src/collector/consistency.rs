@@ -6,8 +6,10 @@ use std::{
 };
 
 use rumormill_net::{StateHashes, StateReport, StateSize};
-use rumormill_protocol::{Event, NodeId, Observations, SubjectKind, Time, units::bytes};
-use rumormill_results::{NotChecked, Problem, Run, Severity::Warning, code, metric, problem_if};
+use rumormill_protocol::{Event, NodeId, Observations, SubjectKind, Time};
+use rumormill_results::{
+    NotChecked, Problem, Run, Severity::Warning, code, metric, problem_if, units::bytes,
+};
 
 use crate::{
     collector::{Collector, End, Observation},

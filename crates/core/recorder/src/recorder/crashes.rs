@@ -4,8 +4,8 @@
 //! The round has its own recorder so that its crashes don't affect other metrics. Its timestamps are still
 //! relative to the main run's measured phase.
 
-use rumormill_protocol::{NodeId, Time, Unit};
-use rumormill_results::{AnomalyKind, Histogram, Metric, MetricGroup, Run, metric};
+use rumormill_protocol::{NodeId, Time};
+use rumormill_results::{AnomalyKind, Histogram, Metric, MetricGroup, Run, Unit, metric};
 use rumormill_scenario::FaultKind;
 
 use super::Recorder;

@@ -1,9 +1,9 @@
 //! Assembles a run's result.
 
-use rumormill_protocol::{NodeId, Observations, Unit};
+use rumormill_protocol::{NodeId, Observations};
 use rumormill_results::{
-    Anomaly, AnomalyKind, Conditions, Details, FleetResult, Optimization, Run, StrategyInfo, Value, Verdict,
-    code, metric,
+    Anomaly, AnomalyKind, Conditions, Details, FleetResult, Optimization, Run, StrategyInfo, Unit, Value,
+    Verdict, code, metric,
 };
 
 use super::Recorder;

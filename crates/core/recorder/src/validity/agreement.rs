@@ -2,11 +2,13 @@
 
 use std::time::Duration;
 
-use rumormill_protocol::{
-    NodeId,
+use rumormill_protocol::NodeId;
+use rumormill_results::{
+    Details, Problem,
+    Severity::Warning,
+    metric, problem_if,
     units::{count, duration_us},
 };
-use rumormill_results::{Details, Problem, Severity::Warning, metric, problem_if};
 use rumormill_scenario::{Case, FaultKind, PlannedFault};
 
 use super::Facts;

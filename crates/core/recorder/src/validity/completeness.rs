@@ -1,12 +1,13 @@
 //! Rules about missing nodes, writes and events.
 
-use rumormill_protocol::{NodeId, Observations, RejectReason, units::count};
+use rumormill_protocol::{NodeId, Observations, RejectReason};
 use rumormill_results::{
     Problem,
     Severity::{Invalid, Warning},
     code,
     format::pluralize,
     metric, problem_if,
+    units::count,
 };
 
 use super::Facts;

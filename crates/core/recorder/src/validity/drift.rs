@@ -1,11 +1,13 @@
 //! Detects state size or bandwidth that trends up or down, which makes the metrics depend on the run's
 //! duration.
 
-use rumormill_protocol::{
-    MessageCategory, NodeId,
+use rumormill_protocol::{MessageCategory, NodeId};
+use rumormill_results::{
+    Problem,
+    Severity::Warning,
+    mean, metric, problem_if,
     units::{bytes, percent},
 };
-use rumormill_results::{Problem, Severity::Warning, mean, metric, problem_if};
 use rumormill_scenario::{Case, Trace, ValueFile};
 
 use super::Facts;

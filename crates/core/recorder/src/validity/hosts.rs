@@ -3,14 +3,12 @@
 
 use std::mem;
 
-use rumormill_protocol::{
-    text::list,
-    units::{count, duration_us, percent},
-};
 use rumormill_results::{
     AgentResult, FleetResult, LostPackets, Metric, Problem,
     Severity::{Delayed, Invalid, Warning},
     code, problem_if,
+    text::list,
+    units::{count, duration_us, percent},
 };
 use rumormill_scenario::Mode;
 use statrs::distribution::{Binomial, DiscreteCDF};

@@ -1,12 +1,12 @@
 //! Validity checks for the machine running real (not simulated) nodes: CPU, memory, stalls and kernel drops.
 
-use rumormill_protocol::units::{bytes, count, duration_us, percent, seconds};
 use rumormill_results::{
     CpuQuota, MachineUsage, Metric, Phase, Problem,
     Severity::{Delayed, Saturated, Warning},
     Statistic,
     format::pluralize,
     metric, problem_if,
+    units::{bytes, count, duration_us, percent, seconds},
 };
 use rumormill_scenario::Mode;
 

@@ -1,10 +1,12 @@
 //! Warns when the measured cluster may not be the one that the user had in mind.
 
-use rumormill_protocol::{
-    MessageCategory, Observations,
+use rumormill_protocol::{MessageCategory, Observations};
+use rumormill_results::{
+    Phase, Problem,
+    Severity::Warning,
+    code, metric, problem_if,
     units::{duration_us, percent},
 };
-use rumormill_results::{Phase, Problem, Severity::Warning, code, metric, problem_if};
 use rumormill_scenario::Boot;
 
 use super::{Facts, transport::handshake_fraction};

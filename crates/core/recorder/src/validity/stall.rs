@@ -2,11 +2,11 @@
 
 use std::{ops::Range, time::Duration};
 
-use rumormill_protocol::{
-    Time,
+use rumormill_protocol::Time;
+use rumormill_results::{
+    Histogram, Phase,
     units::{count, duration_us},
 };
-use rumormill_results::{Histogram, Phase};
 use serde::{Deserialize, Serialize};
 
 /// The shortest stall that makes a run saturated. It equals the default probe timeout, so peers suspect a

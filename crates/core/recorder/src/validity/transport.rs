@@ -1,12 +1,14 @@
 //! Rules about links, queues, connections and simulated CPUs.
 
 use rumormill_net::TrafficCounters;
-use rumormill_protocol::{
-    idle_connections,
-    units::{bytes, count, duration_us, percent},
-};
+use rumormill_protocol::idle_connections;
 use rumormill_results::{
-    Problem, QueueDepths, Severity::Warning, TransportCounts, code, format::pluralize, metric, problem_if,
+    Problem, QueueDepths,
+    Severity::Warning,
+    TransportCounts, code,
+    format::pluralize,
+    metric, problem_if,
+    units::{bytes, count, duration_us, percent},
 };
 use rumormill_scenario::TYPICAL_CPU_PER_PACKET;
 

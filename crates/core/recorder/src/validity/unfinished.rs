@@ -1,7 +1,6 @@
 //! Events that had not reached all nodes when the run ended.
 
-use rumormill_protocol::units::count;
-use rumormill_results::{Problem, Run, Severity::Warning, metric};
+use rumormill_results::{Problem, Run, Severity::Warning, metric, units::count};
 
 use super::Facts;
 

@@ -1,7 +1,6 @@
 //! The axes of a line chart.
 
-use rumormill_protocol::Unit;
-use rumormill_results::Parameter;
+use rumormill_results::{Parameter, Unit};
 
 use crate::scale::{Scale, tick_label};
 

@@ -1,7 +1,6 @@
 //! Cumulative views of histograms: how a write spreads, and percentiles.
 
-use rumormill_protocol::{Unit, text::list, units};
-use rumormill_results::{Metric, Report, Statistic, metric};
+use rumormill_results::{Metric, Report, Statistic, Unit, metric, text::list, units};
 
 use super::{
     Chart, Drawing,

@@ -1,7 +1,6 @@
 //! Load test charts: sustained rate vs. a swept parameter, and throughput and latency vs. offered rate.
 
-use rumormill_protocol::Unit;
-use rumormill_results::{Metric, Parameter, Summary, Value, metric};
+use rumormill_results::{Metric, Parameter, Summary, Unit, Value, metric};
 
 use super::{
     Chart, Drawing,

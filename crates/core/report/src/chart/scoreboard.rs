@@ -1,7 +1,8 @@
 //! The scoreboard has a column per metric, in which each row has its value above a histogram or else a bar.
 
-use rumormill_protocol::units;
-use rumormill_results::{Better, Histogram, Histograms, Metric, Report, Row, Statistic, format::NO_VALUE};
+use rumormill_results::{
+    Better, Histogram, Histograms, Metric, Report, Row, Statistic, format::NO_VALUE, units,
+};
 
 use super::{
     Chart, Size, color, colors,

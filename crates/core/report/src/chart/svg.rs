@@ -1,6 +1,6 @@
 //! A minimal SVG writer.
 
-use rumormill_protocol::{is_hidden, text::paragraph};
+use rumormill_results::{is_hidden, text::paragraph};
 
 use super::color;
 

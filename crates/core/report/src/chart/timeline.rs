@@ -3,9 +3,8 @@
 mod marks;
 mod panels;
 
-use rumormill_protocol::Unit;
 use rumormill_results::{
-    FaultReport, Phase, Report, SampledRate, SeriesInterval, Threshold, downsample,
+    FaultReport, Phase, Report, SampledRate, SeriesInterval, Threshold, Unit, downsample,
     format::{NO_VALUE, short_number},
 };
 use serde_json::json;

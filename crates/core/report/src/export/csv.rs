@@ -1,6 +1,6 @@
 //! Helpers for reading and writing CSV (RFC 4180).
 
-use rumormill_protocol::printable_lines;
+use rumormill_results::printable_lines;
 
 use super::error::FileProblem;
 

@@ -1,8 +1,7 @@
 //! A percentile distribution in the text format of HdrHistogram's tools and plotters. Times are in
 //! milliseconds, and bandwidth is in bytes per second.
 
-use rumormill_protocol::Unit;
-use rumormill_results::{Histogram, Metric};
+use rumormill_results::{Histogram, Metric, Unit};
 
 /// Number of lines per halving of the distance to 100%, as in HdrHistogram's tools.
 const TICKS_PER_HALF_DISTANCE: f64 = 5.0;

@@ -1,8 +1,7 @@
 //! Thresholds as JUnit XML, which CI systems display as tests.
 
 use maud::html;
-use rumormill_protocol::printable;
-use rumormill_results::Status;
+use rumormill_results::{Status, printable};
 
 use crate::layout::Layout;
 

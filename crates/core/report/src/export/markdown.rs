@@ -1,6 +1,6 @@
 //! Markdown, for `summary.md` and comments on pull requests.
 
-use rumormill_protocol::is_hidden;
+use rumormill_results::is_hidden;
 
 use crate::layout::{Block, Fact, Layout, Table, Tone};
 

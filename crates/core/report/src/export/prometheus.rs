@@ -3,8 +3,7 @@
 
 use std::ops::RangeInclusive;
 
-use rumormill_protocol::{Unit, printable_lines};
-use rumormill_results::{Histogram, Invocation, Metric, Summary};
+use rumormill_results::{Histogram, Invocation, Metric, Summary, Unit, printable_lines};
 
 /// The bucket bounds of a latency histogram, as exponents of 10^0.05 µs. Twenty per decade from 100 µs to
 /// 1,000 s keep `histogram_quantile` within 13% of the true value.

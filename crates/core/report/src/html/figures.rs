@@ -1,8 +1,7 @@
 //! The main figures: cards for a single row, a scoreboard for several, and where their bytes go.
 
 use maud::{Markup, html};
-use rumormill_protocol::{Unit, units};
-use rumormill_results::{Metric, Report, Row, Statistic, Summary, metric};
+use rumormill_results::{Metric, Report, Row, Statistic, Summary, Unit, metric, units};
 
 use super::{
     charts::{card_width, heading, titled, versions},

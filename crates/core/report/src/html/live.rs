@@ -1,7 +1,7 @@
 //! The page of a command that is still running.
 
 use maud::html;
-use rumormill_protocol::{Unit, units};
+use rumormill_results::{Unit, units};
 
 use super::{Page, blocks_card, charts::chart_grid, report};
 use crate::{

@@ -1,8 +1,8 @@
 //! Everything that was measured, for `--all-metrics` and the end of the HTML report.
 
-use rumormill_protocol::{Unit, text::width, units};
 use rumormill_results::{
-    Environment, FaultReport, Metric, Optimization, Report, Row, Run, Summary, format::NO_VALUE, metric,
+    Environment, FaultReport, Metric, Optimization, Report, Row, Run, Summary, Unit, format::NO_VALUE,
+    metric, text::width, units,
 };
 
 use super::{Block, Fact, Table, with_warning_markers, zones};

@@ -1,8 +1,8 @@
 //! The lines that say what was checked, and how it went.
 
-use rumormill_protocol::{text::list, units};
 use rumormill_results::{
-    Metric, NotChecked, Row, Summary, SummaryKind, ThresholdResult, format::distinct, metric,
+    Metric, NotChecked, Row, Summary, SummaryKind, ThresholdResult, format::distinct, metric, text::list,
+    units,
 };
 
 use super::{

@@ -2,11 +2,12 @@
 
 use std::iter;
 
-use rumormill_protocol::{text::list, units};
 use rumormill_results::{
     Conditions, Network, Row, Summary, SummaryKind,
     format::{bits, bytes, distinct, percent, short_number, time},
     metric,
+    text::list,
+    units,
 };
 use rumormill_scenario::{REAL_FULL_STATE_NODES_MAX, Setting, key, presets};
 

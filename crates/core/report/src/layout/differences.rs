@@ -1,7 +1,6 @@
 //! How far each backend is from the last one, for `--on sim,local`.
 
-use rumormill_protocol::units;
-use rumormill_results::{Difference, Status, Summary, format::NO_VALUE};
+use rumormill_results::{Difference, Status, Summary, format::NO_VALUE, units};
 
 use super::{Detail, Table};
 

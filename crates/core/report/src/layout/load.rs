@@ -1,10 +1,9 @@
 //! The tables and the answer of a load test.
 
-use rumormill_protocol::units;
 use rumormill_results::{
     Bottleneck, LimitCause, LoadResult, Status, Summary,
     format::{distinct, time, write_rate, writes_per_second},
-    metric,
+    metric, units,
 };
 
 use super::{

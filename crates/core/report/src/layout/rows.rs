@@ -1,8 +1,7 @@
 //! The table of a comparison or a sweep, with one line per row.
 
-use rumormill_protocol::units;
 use rumormill_results::{
-    Conditions, Metric, Parameter, Point, Row, Status, Summary, format::distinct, metric,
+    Conditions, Metric, Parameter, Point, Row, Status, Summary, format::distinct, metric, units,
 };
 
 use super::{

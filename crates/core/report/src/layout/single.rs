@@ -1,7 +1,6 @@
 //! Lays out a summary with a single row, which leaves room for percentiles and histograms.
 
-use rumormill_protocol::units;
-use rumormill_results::{Report, Row, Statistic, Summary};
+use rumormill_results::{Report, Row, Statistic, Summary, units};
 
 use super::{
     Block, Cell, Fact, Priority, Table,

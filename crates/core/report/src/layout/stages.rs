@@ -1,7 +1,6 @@
 //! Throughput and latency in each `[[stage]]` of a scenario.
 
-use rumormill_protocol::Unit;
-use rumormill_results::{RatioMetric, Summary, format::time, metric};
+use rumormill_results::{RatioMetric, Summary, Unit, format::time, metric};
 
 use super::{
     Priority, Table,

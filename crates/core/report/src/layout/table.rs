@@ -1,7 +1,6 @@
 //! A table of formatted values, independent of the output format.
 
-use rumormill_protocol::{Unit, printable};
-use rumormill_results::{Value, format::NO_VALUE};
+use rumormill_results::{Unit, Value, format::NO_VALUE, printable};
 
 /// Rows of a label and one cell per column. Control characters are escaped on entry, because names come from
 /// files.

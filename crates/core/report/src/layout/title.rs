@@ -1,10 +1,11 @@
 //! The title of a result, which answers its question if the measurements allow that.
 
-use rumormill_protocol::{text::list, units};
 use rumormill_results::{
     Conditions, Metric, Parameter, Row, Status, Summary, SummaryKind,
     format::{distinct, write_rate},
     metric,
+    text::list,
+    units,
 };
 
 use super::{

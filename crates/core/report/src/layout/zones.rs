@@ -1,7 +1,6 @@
 //! Zone-by-zone tables of traffic, delivery latency and false positives.
 
-use rumormill_protocol::Unit;
-use rumormill_results::{Run, metric};
+use rumormill_results::{Run, Unit, metric};
 
 use super::{Priority, Table};
 

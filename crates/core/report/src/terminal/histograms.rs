@@ -1,7 +1,6 @@
 //! The main histograms side by side, made of block characters.
 
-use rumormill_protocol::text::width;
-use rumormill_results::{Histogram, Histograms, Metric, metric};
+use rumormill_results::{Histogram, Histograms, Metric, metric, text::width};
 
 use super::Palette;
 use crate::{

@@ -1,6 +1,6 @@
 //! Terminal tables, which shed their least important parts until they fit.
 
-use rumormill_protocol::text::{paragraph, width};
+use rumormill_results::text::{paragraph, width};
 
 use super::{Palette, pad, paint};
 use crate::layout::{Cell, Priority, Table, TableRow, Tone};

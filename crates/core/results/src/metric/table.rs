@@ -1,8 +1,9 @@
 //! The table of all metrics. `docs/design/method.md` explains how they are measured.
 
-use rumormill_protocol::{Observations, Unit};
+use rumormill_protocol::Observations;
 
 use super::{AcrossSeeds, Basis, Better, Kind, Level, Metric, MetricGroup, RegressionRule, Statistic};
+use crate::Unit;
 
 /// Declares a constant for each row, and lists them in [`TABLE`].
 macro_rules! metrics {

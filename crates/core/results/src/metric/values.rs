@@ -5,10 +5,9 @@ use std::{
     time::Duration,
 };
 
-use rumormill_protocol::Unit;
 use serde::{Deserialize, Serialize};
 
-use crate::{CensoredHistogram, Metric, mean};
+use crate::{CensoredHistogram, Metric, Unit, mean};
 
 /// One metric of a run or a row, in the unit of the [`Metric`].
 #[derive(Clone, Copy, Debug, Default, PartialEq)]

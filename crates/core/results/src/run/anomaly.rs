@@ -2,8 +2,9 @@
 
 use std::fmt;
 
-use rumormill_protocol::units;
 use serde::{Deserialize, Serialize};
+
+use crate::units;
 
 /// Something that went wrong in a run, and the first nodes that it affects.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,7 +1,8 @@
 //! Optimizations that let one machine run many real (not simulated) nodes.
 
-use rumormill_protocol::text::list;
 use serde::{Deserialize, Serialize};
+
+use crate::text::list;
 
 /// An optimization that makes real nodes use less CPU or memory than they would on separate hosts. None of
 /// them changes what is sent.

@@ -2,8 +2,9 @@
 
 use std::fmt;
 
-use rumormill_protocol::units;
 use serde::{Deserialize, Serialize};
+
+use crate::units;
 
 /// The kind of a [`LimitCause`].
 #[derive(Clone, Copy, Debug, derive_more::Display, PartialEq, Eq, Serialize, Deserialize)]

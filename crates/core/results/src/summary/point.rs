@@ -2,13 +2,13 @@
 
 use std::{collections::BTreeMap, fmt};
 
-use rumormill_protocol::{Error, Unit};
+use rumormill_protocol::Error;
 use rumormill_scenario::{Matrix, Setting};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::{Quantity, last_key_segment, redact_setting};
-use crate::{Selector, format::distinct};
+use crate::{Selector, Unit, format::distinct};
 
 /// The value of each swept scenario key. It is empty outside a sweep.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

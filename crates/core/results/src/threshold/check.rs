@@ -2,10 +2,10 @@
 
 use std::fmt;
 
-use rumormill_protocol::{Error, Unit, units};
+use rumormill_protocol::Error;
 use serde::{Deserialize, Serialize};
 
-use crate::{Metrics, Point, Row, Selector, Status, Threshold, Value, code};
+use crate::{Metrics, Point, Row, Selector, Status, Threshold, Unit, Value, code, units};
 
 /// A threshold's outcome across all rows that it applies to.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

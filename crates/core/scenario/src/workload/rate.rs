@@ -3,9 +3,8 @@
 use std::time::Duration;
 
 use rumormill_protocol::{
-    Error, parse_duration, parse_number,
+    Error, format_count, parse_duration, parse_number,
     settings::{Syntax, value_schema},
-    units,
 };
 use schemars::Schema;
 use toml::Value;
@@ -89,9 +88,9 @@ impl Scenario {
 
         let problem = format!(
             "is {value}, so {} writers would issue {} writes/s (the maximum is {})",
-            units::count(writers as u64),
-            units::count(self.workload.writes_per_second.ceil() as u64),
-            units::count(WRITES_PER_SECOND_MAX as u64)
+            format_count(writers as u64),
+            format_count(self.workload.writes_per_second.ceil() as u64),
+            format_count(WRITES_PER_SECOND_MAX as u64)
         );
         Err(Error::conflict(KEY, problem, "lower the rate or `workload.writers`"))
     }

@@ -1,6 +1,6 @@
 //! Derives value and state sizes from each other, and checks them against protocol limits.
 
-use rumormill_protocol::{Error, MAX_VALUE_BYTES, Subject, units};
+use rumormill_protocol::{Error, MAX_VALUE_BYTES, Subject, format_count};
 use serde::{Deserialize, Serialize};
 use toml::{Table, Value};
 
@@ -176,7 +176,7 @@ pub(crate) fn two_state_sizes_error() -> Error {
 /// The key count that best approximates `state_bytes` per node.
 fn keys(state_bytes: usize, constant_bytes: usize, mean_bytes: f64) -> Result<usize, Error> {
     let keys = (state_bytes.saturating_sub(constant_bytes) as f64 / mean_bytes).round() as usize;
-    let size = units::bytes(mean_bytes);
+    let size = format!("{} B", format_count(mean_bytes.round() as u64));
 
     let (problem, hint) = if keys > KEYS_PER_NODE_MAX {
         (

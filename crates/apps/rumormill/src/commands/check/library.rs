@@ -3,8 +3,8 @@
 
 use rumormill_coordinator::{Registry, Variant};
 use rumormill_library::LIBRARY;
-use rumormill_protocol::{Error, units};
-use rumormill_results::{AnomalyKind, Run, code, metric};
+use rumormill_protocol::Error;
+use rumormill_results::{AnomalyKind, Run, code, metric, units};
 use rumormill_scenario::key;
 use serde::Serialize;
 use serde_json::json;

@@ -2,8 +2,7 @@
 
 use std::{fs, path::Path};
 
-use rumormill_protocol::{printable, text::width};
-use rumormill_results::{Status, Summary};
+use rumormill_results::{Status, Summary, printable, text::width};
 use rumormill_sweep::files::confined;
 use serde::Deserialize;
 

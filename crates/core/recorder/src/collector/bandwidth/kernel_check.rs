@@ -1,6 +1,6 @@
 //! The kernel's count of the bytes that the nodes sent, as an independent check of their own counters.
 
-use rumormill_protocol::units;
+use rumormill_results::units;
 
 use crate::{CounterSnapshot, InterfaceCounter};
 

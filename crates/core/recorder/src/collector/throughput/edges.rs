@@ -4,8 +4,8 @@
 
 use std::ops::Range;
 
-use rumormill_protocol::{Time, units::percent};
-use rumormill_results::{Problem, Severity::Warning, code};
+use rumormill_protocol::Time;
+use rumormill_results::{Problem, Severity::Warning, code, units::percent};
 use rumormill_scenario::{Case, Values};
 
 use crate::{collector::End, truth::WriteCoverage};

@@ -1,7 +1,6 @@
 //! The phases, stages and faults on the timeline.
 
-use rumormill_protocol::units;
-use rumormill_results::{FaultReport, Phase, format::time};
+use rumormill_results::{FaultReport, Phase, format::time, units};
 use rumormill_scenario::FaultKind;
 
 use super::{DrawnTrack, LEFT, TimeAxis, moment, start_seconds};

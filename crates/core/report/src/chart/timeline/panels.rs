@@ -1,7 +1,6 @@
 //! What each panel of the timeline plots, and on which scale.
 
-use rumormill_protocol::Unit;
-use rumormill_results::{Metric, SampledRate, SeriesInterval, metric};
+use rumormill_results::{Metric, SampledRate, SeriesInterval, Unit, metric};
 
 use super::DrawnTrack;
 use crate::scale::Scale;

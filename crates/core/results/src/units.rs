@@ -2,6 +2,8 @@
 //!
 //! Machine-readable output uses base units instead.
 
+pub use rumormill_protocol::format_count as count;
+
 /// Bytes in decimal units: `57.0 B`, `1.23 kB`, `4.00 MB`.
 pub fn bytes(bytes: f64) -> String {
     format_scaled(bytes, &["B", "kB", "MB", "GB", "TB", "PB"])
@@ -25,19 +27,6 @@ pub fn duration_us(us: u64) -> String {
 /// Seconds: `0 s`, `1.50 s`, `30.0 s`.
 pub fn seconds(seconds: f64) -> String {
     format_scaled(seconds, &["s"])
-}
-
-/// A count with thousands separators: `12,345`.
-pub fn count(count: u64) -> String {
-    let digits = count.to_string();
-    let mut grouped = String::with_capacity(digits.len() + digits.len() / 3);
-    for (index, digit) in digits.chars().enumerate() {
-        if index > 0 && (digits.len() - index).is_multiple_of(3) {
-            grouped.push(',');
-        }
-        grouped.push(digit);
-    }
-    grouped
 }
 
 /// A fraction as a percentage: `12.3%`.
@@ -90,6 +79,8 @@ fn format_scaled(value: f64, units: &[&str]) -> String {
 
 #[cfg(test)]
 mod tests {
+    use rumormill_protocol::{parse_bytes, parse_bytes_per_second, parse_count, parse_fraction, parse_number, format_count};
+
     use super::*;
 
     #[test]
@@ -143,5 +134,24 @@ mod tests {
         assert_eq!(percent(0.1234), "12.3%");
         assert_eq!(percent(1.0), "100%");
         assert_eq!(percent(0.0004), "0.040%");
+    }
+
+    #[test]
+    fn formatted_numbers_round_trip() {
+        for count in [0, 999, 1_000, 12_345_678, u64::MAX] {
+            assert_eq!(parse_count(&format_count(count)), Ok(count));
+        }
+
+        for value in [0.0, 0.25, 57.0, 1_230.0, 4.5e6, 7.5e9, 2.5e12, 3e15] {
+            assert_eq!(parse_bytes(&bytes(value)), Ok(value));
+            assert_eq!(parse_bytes_per_second(&bytes_per_second(value)), Ok(value));
+            assert_eq!(parse_bytes_per_second(&bits_per_second(value)), Ok(value));
+            assert_eq!(parse_number(&significant(value)), Ok(value));
+        }
+        for value in [-0.5, 0.0, 0.000_4, 0.123, 1.0] {
+            assert_eq!(parse_fraction(&percent(value)), Ok(value));
+            assert_eq!(parse_fraction(&change(value)), Ok(value));
+            assert_eq!(parse_number(&precise(value)), Ok(value));
+        }
     }
 }

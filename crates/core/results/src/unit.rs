@@ -1,8 +1,11 @@
 //! Metric units, which determine how a value is formatted and parsed.
 
+use rumormill_protocol::{
+    ParseNumberError, parse_bytes, parse_bytes_per_second, parse_fraction, parse_micros, parse_number,
+};
 use serde::{Deserialize, Serialize};
 
-use crate::{ParseNumberError, parse, parse_duration, units};
+use crate::units;
 
 /// The unit of a number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -47,24 +50,13 @@ impl Unit {
     /// Fails if `text` is not a number or has the wrong unit.
     pub fn parse(self, text: &str) -> Result<f64, ParseNumberError> {
         match self {
-            Self::Bytes => parse::parse_bytes(text),
-            Self::Rate => parse::parse_bytes_per_second(text),
+            Self::Bytes => parse_bytes(text),
+            Self::Rate => parse_bytes_per_second(text),
             Self::Micros => parse_micros(text),
             Self::Seconds => parse_micros(text).map(|micros| micros / 1e6),
-            Self::Fraction => parse::parse_fraction(text),
-            Self::Count | Self::Plain | Self::Precise => parse::parse_number(text),
+            Self::Fraction => parse_fraction(text),
+            Self::Count | Self::Plain | Self::Precise => parse_number(text),
         }
-    }
-}
-
-/// Parses a duration such as `1.5 s` or `2 min 5 s` into microseconds.
-fn parse_micros(text: &str) -> Result<f64, ParseNumberError> {
-    if let Some(micros) = parse::with_suffix(text, parse::MICROS) {
-        return Ok(micros);
-    }
-    match parse_duration(text) {
-        Ok(duration) => Ok(duration.as_nanos() as f64 / 1e3),
-        Err(_) => Err(ParseNumberError::new(text, "a duration such as 3ms, 3s or 3min")),
     }
 }
 

@@ -47,14 +47,6 @@ fn is_unit(word: &str) -> bool {
     word.ends_with("/s") || ["B", "kB", "MB", "GB", "µs", "ms", "s", "min", "h"].contains(&word)
 }
 
-/// Truncates `text` to 60 characters plus an ellipsis, for use in messages.
-pub fn shortened(text: &str) -> String {
-    const SHOWN_CHARS: usize = 60;
-    match text.char_indices().nth(SHOWN_CHARS) {
-        Some((end, _)) => format!("{}…", &text[..end]),
-        None => text.to_owned(),
-    }
-}
 #[cfg(test)]
 mod tests {
     use super::*;
