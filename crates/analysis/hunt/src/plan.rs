@@ -28,7 +28,7 @@ const SCREENING_NODES: usize = 50;
 const BUDGET_MARGIN: f64 = 1.5;
 
 /// A group of steps that is completed even after a finding, because a later step may reveal something worse.
-pub(crate) type Stage = Vec<CaseBatch>;
+pub(crate) type SearchStage = Vec<CaseBatch>;
 
 /// A batch of test cases.
 pub(crate) struct CaseBatch {
@@ -72,7 +72,7 @@ pub(crate) fn stages(
     scenario: &Case,
     sizes: &[usize],
     is_fixed: bool,
-) -> Vec<Stage> {
+) -> Vec<SearchStage> {
     let mut stages = Vec::new();
     if !scenario.faults.is_empty() {
         let own = TestCase::new(scenario.cluster.nodes, scenario.faults.clone());
@@ -97,7 +97,7 @@ pub(crate) fn stages(
 }
 
 /// The faults that every cluster encounters sooner or later.
-fn default_faults(fault_space: &FaultSpace, nodes: usize) -> Stage {
+fn default_faults(fault_space: &FaultSpace, nodes: usize) -> SearchStage {
     let mut stage = vec![CaseBatch::new("fault-free runs", vec![TestCase::new(nodes, Vec::new())])];
     if nodes > 2 * SCREENING_NODES {
         let small = fault_space.single_node(SCREENING_NODES).concat();
@@ -113,7 +113,7 @@ fn default_faults(fault_space: &FaultSpace, nodes: usize) -> Stage {
     stage
 }
 
-fn steps(subject: &'static str, cases: Vec<Vec<TestCase>>) -> Stage {
+fn steps(subject: &'static str, cases: Vec<Vec<TestCase>>) -> SearchStage {
     cases.into_iter().map(|cases| CaseBatch::new(subject, cases)).collect()
 }
 

@@ -23,7 +23,7 @@ use crate::{
     evidence::{FEW_SEEDS, SEEDS, SamplingEffort, ViolationRate},
     fault_space::FaultSpace,
     finding::Counterexample,
-    plan::{self, CaseBatch, Stage},
+    plan::{self, CaseBatch, SearchStage},
     runner::{RunPurpose, StopReason, TestedCase, TrialRunner, library_failure},
     shrink::{simplifications, smaller_clusters},
 };
@@ -224,7 +224,7 @@ impl Hunt<'_> {
 
 impl FaultSearch<'_> {
     /// Runs the stages, stopping after the first with a finding unless `keep_going` is set.
-    fn run_stages(&mut self, stages: &[Stage]) -> Result<(), StopReason> {
+    fn run_stages(&mut self, stages: &[SearchStage]) -> Result<(), StopReason> {
         for stage in stages {
             for step in stage {
                 match step.requested_nodes {
@@ -467,7 +467,7 @@ impl FaultSearch<'_> {
     fn report(
         mut self,
         ended: Result<(), StopReason>,
-        stages: &[Stage],
+        stages: &[SearchStage],
         fault_free: &TestCase,
     ) -> Result<HuntReport, Error> {
         let mut unfinished = None;
@@ -491,7 +491,7 @@ impl FaultSearch<'_> {
 
     /// Lists the remaining work, and extrapolates the duration of a full search from the runs so far.
     /// `fault_free` is the smoke test's case.
-    fn unfinished(&self, stages: &[Stage], fault_free: &TestCase) -> RemainingWork {
+    fn unfinished(&self, stages: &[SearchStage], fault_free: &TestCase) -> RemainingWork {
         let subject = &self.runner.subject;
         let mut finished_cost = fault_free.cost(subject);
         let mut failing_cost = 0.0f64;

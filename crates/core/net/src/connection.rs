@@ -18,7 +18,7 @@ const MALFORMED_MAX: u32 = 100;
 /// A QUIC connection with one long-lived message stream in each direction.
 pub(crate) struct Connection {
     pub(crate) quic: quinn_proto::Connection,
-    pub(crate) stage: Stage,
+    pub(crate) state: QuicState,
     /// For outgoing connections, the deadline for the peer's `HANDSHAKE_DONE`.
     pub(crate) confirm_by: Option<Time>,
     pub(crate) unsent: UnsentMessages,
@@ -32,7 +32,7 @@ pub(crate) struct Connection {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Stage {
+pub(crate) enum QuicState {
     /// An outgoing handshake, whose timeout is managed by the connection pool.
     Dialing(NodeId),
     /// An incoming handshake, which must complete by this deadline.
@@ -52,10 +52,10 @@ pub(crate) struct Received {
 }
 
 impl Connection {
-    pub(crate) fn new(quic: quinn_proto::Connection, stage: Stage) -> Self {
+    pub(crate) fn new(quic: quinn_proto::Connection, state: QuicState) -> Self {
         Self {
             quic,
-            stage,
+            state,
             confirm_by: None,
             unsent: UnsentMessages::default(),
             outgoing: None,
@@ -74,10 +74,10 @@ impl Connection {
             self.confirm_by = None;
         }
 
-        match self.stage {
-            Stage::Accepting(deadline) => Some(deadline),
-            Stage::Up(_) => self.confirm_by,
-            Stage::Dialing(_) | Stage::Closed => None,
+        match self.state {
+            QuicState::Accepting(deadline) => Some(deadline),
+            QuicState::Up(_) => self.confirm_by,
+            QuicState::Dialing(_) | QuicState::Closed => None,
         }
     }
 
@@ -211,7 +211,7 @@ impl Connection {
 
     /// Closes the connection. The close packet still has to be sent.
     pub(crate) fn close(&mut self, now: Instant, reason: CloseReason) {
-        self.stage = Stage::Closed;
+        self.state = QuicState::Closed;
         self.backlog = VecDeque::new();
         self.backlog_bytes = 0;
         self.quic.close(now, VarInt::from_u32(reason as u32), Bytes::new());

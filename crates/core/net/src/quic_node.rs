@@ -24,7 +24,7 @@ use crate::{
     Generation, NodeGeneration, TrafficCounters,
     accounting::{ConnectionPhase, PacketClass, has_messages},
     clock::Epoch,
-    connection::{Connection, Stage},
+    connection::{Connection, QuicState},
     directory::PeerAddresses,
     links::ConnectionPool,
     table::ConnectionTable,
@@ -278,8 +278,8 @@ impl QuicNode {
         let from = incoming.remote_address();
         match self.endpoint.accept(incoming, self.clock.instant(now), &mut response, None) {
             Ok((handle, quic)) => {
-                let stage = Stage::Accepting(now + self.accept_timeout);
-                self.connections.insert(handle, Connection::new(quic, stage));
+                let state = QuicState::Accepting(now + self.accept_timeout);
+                self.connections.insert(handle, Connection::new(quic, state));
             }
             Err(error) => {
                 self.traffic_counters.handshakes_failed += 1;

@@ -79,7 +79,9 @@ fn format_scaled(value: f64, units: &[&str]) -> String {
 
 #[cfg(test)]
 mod tests {
-    use rumormill_protocol::{parse_bytes, parse_bytes_per_second, parse_count, parse_fraction, parse_number, format_count};
+    use rumormill_protocol::{
+        format_count, parse_bytes, parse_bytes_per_second, parse_count, parse_fraction, parse_number,
+    };
 
     use super::*;
 

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     codec::{self, KeyWrite, chunks},
-    core::{NodeCore, Stage},
+    core::{NodeCore, NodeLifecycle},
     member_table::MemberEntry,
     timing::BaselineTiming,
 };
@@ -171,7 +171,7 @@ impl Protocol for AllToAll {
             AllToAllBody::Ack => self.mark_alive(from),
             AllToAllBody::Hello { joining, has, address } => {
                 self.handle_hello(from, MemberEntry { generation, status: Status::Alive, address });
-                if self.core.stage == Stage::Running {
+                if self.core.lifecycle == NodeLifecycle::Running {
                     self.send_writes(from, self.core.start.me, has);
                 }
                 if joining {
@@ -211,7 +211,7 @@ impl Protocol for AllToAll {
             // The handshake proves that the peer is alive, even if earlier pings never reached it.
             self.mark_alive(peer);
             let hello = AllToAllBody::Hello {
-                joining: self.core.stage == Stage::Joining,
+                joining: self.core.lifecycle == NodeLifecycle::Joining,
                 has: self.core.writes.version(peer),
                 address: self.core.start.address,
             };
@@ -229,8 +229,8 @@ impl Protocol for AllToAll {
     }
 
     fn handle_command(&mut self, now: Time, command: Command) {
-        match (command, self.core.stage) {
-            (Command::WarmBoot(warm), Stage::Idle) => {
+        match (command, self.core.lifecycle) {
+            (Command::WarmBoot(warm), NodeLifecycle::Idle) => {
                 self.begin(now, Some(&warm));
                 // Of each pair, only the node with the lower ID dials.
                 for contact in &warm.members {
@@ -239,29 +239,29 @@ impl Protocol for AllToAll {
                     }
                 }
             }
-            (Command::Join { seeds }, Stage::Idle) => {
+            (Command::Join { seeds }, NodeLifecycle::Idle) => {
                 self.begin(now, None);
                 let me = self.core.start.me;
                 if seeds.iter().all(|seed| seed.id == me) {
-                    self.core.stage = Stage::Running;
+                    self.core.lifecycle = NodeLifecycle::Running;
                 }
                 for seed in seeds.into_iter().filter(|seed| seed.id != me) {
                     self.core.out.set_address(seed.id, seed.address);
                     self.core.out.pin(seed.id);
                 }
             }
-            (_, Stage::Idle | Stage::Left)
+            (_, NodeLifecycle::Idle | NodeLifecycle::Left)
             | (Command::WarmBoot(_) | Command::Join { .. } | Command::Propose { .. }, _) => {}
             (Command::Leave, _) => {
                 for peer in self.established_peers() {
                     self.core.send(peer, Channel::Stream, MessageCategory::Leave, AllToAllBody::Leave);
                 }
-                self.core.stage = Stage::Left;
+                self.core.lifecycle = NodeLifecycle::Left;
             }
-            (Command::Put { request_id, key, value }, stage) => {
+            (Command::Put { request_id, key, value }, lifecycle) => {
                 let Some(entry) = self.core.put(request_id, key, value) else { return };
                 // A joining node holds new writes back until it has recovered its earlier ones.
-                if stage == Stage::Running {
+                if lifecycle == NodeLifecycle::Running {
                     for peer in self.established_peers() {
                         let body =
                             AllToAllBody::Writes { writer: None, writes: vec![KeyWrite::from_entry(&entry)] };
@@ -382,9 +382,9 @@ impl AllToAll {
             }
         }
 
-        if self.core.stage == Stage::Joining {
+        if self.core.lifecycle == NodeLifecycle::Joining {
             // Seeds send our earlier generations' writes before the member list, so we have them by now.
-            self.core.stage = Stage::Running;
+            self.core.lifecycle = NodeLifecycle::Running;
             for peer in self.established_peers() {
                 self.send_writes(peer, self.core.start.me, 0);
             }

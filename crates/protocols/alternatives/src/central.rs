@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     codec::{self, CHUNK_BYTES, KeyWrite, chunks},
-    core::{NodeCore, Stage},
+    core::{NodeCore, NodeLifecycle},
     member_table::MemberEntry,
     timing::BaselineTiming,
     writes::generation_base_counter,
@@ -249,10 +249,10 @@ impl Protocol for Central {
     }
 
     fn handle_command(&mut self, now: Time, command: Command) {
-        match (command, self.core.stage) {
-            (Command::WarmBoot(warm), Stage::Idle) => self.begin_warm(now, &warm),
-            (Command::Join { seeds }, Stage::Idle) => self.join(now, &seeds),
-            (_, Stage::Idle | Stage::Left)
+        match (command, self.core.lifecycle) {
+            (Command::WarmBoot(warm), NodeLifecycle::Idle) => self.begin_warm(now, &warm),
+            (Command::Join { seeds }, NodeLifecycle::Idle) => self.join(now, &seeds),
+            (_, NodeLifecycle::Idle | NodeLifecycle::Left)
             | (Command::WarmBoot(_) | Command::Join { .. } | Command::Propose { .. }, _) => {}
             (Command::Leave, _) => {
                 let others = self.core.other_members().into_iter();
@@ -262,7 +262,7 @@ impl Protocol for Central {
                 for (id, _) in members.collect::<Vec<_>>() {
                     self.core.send(id, Channel::Stream, MessageCategory::Leave, CentralBody::Leave);
                 }
-                self.core.stage = Stage::Left;
+                self.core.lifecycle = NodeLifecycle::Left;
             }
             (Command::Put { request_id, key, value }, _) => {
                 let Some(entry) = self.core.put(request_id, key, value) else { return };
@@ -512,7 +512,7 @@ impl Central {
                 if more {
                     self.send_report(MessageCategory::Pull);
                 } else {
-                    self.core.stage = Stage::Running;
+                    self.core.lifecycle = NodeLifecycle::Running;
                 }
             }
             _ => {}

@@ -22,7 +22,7 @@ use crate::{
 pub(crate) struct NodeCore<M> {
     pub(crate) start: StartParams,
     pub(crate) timing: BaselineTiming,
-    pub(crate) stage: Stage,
+    pub(crate) lifecycle: NodeLifecycle,
     pub(crate) member_table: MemberTable,
     pub(crate) writes: WriteStore,
     /// Whether `writes` also stores other nodes' writes.
@@ -34,9 +34,9 @@ pub(crate) struct NodeCore<M> {
     pub(crate) received: u64,
 }
 
-/// A node's lifecycle stage.
+/// A node's lifecycle state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Stage {
+pub(crate) enum NodeLifecycle {
     /// Not started. Sends nothing.
     Idle,
     /// Started, but still waiting for the member list.
@@ -52,7 +52,7 @@ impl<M> NodeCore<M> {
         Self {
             start,
             timing,
-            stage: Stage::Idle,
+            lifecycle: NodeLifecycle::Idle,
             member_table: MemberTable::default(),
             writes: WriteStore::default(),
             stores_all_writes: true,
@@ -68,7 +68,7 @@ impl<M> NodeCore<M> {
             self.member_table.load(warm);
             self.writes.load(warm);
         }
-        self.stage = if warm.is_some() { Stage::Running } else { Stage::Joining };
+        self.lifecycle = if warm.is_some() { NodeLifecycle::Running } else { NodeLifecycle::Joining };
 
         let StartParams { me, address, generation, .. } = self.start;
         let myself = MemberEntry { generation, status: Status::Alive, address };
@@ -78,7 +78,7 @@ impl<M> NodeCore<M> {
     }
 
     pub(crate) const fn is_started(&self) -> bool {
-        matches!(self.stage, Stage::Joining | Stage::Running)
+        matches!(self.lifecycle, NodeLifecycle::Joining | NodeLifecycle::Running)
     }
 
     /// This node's random offset within the protocol period, which staggers nodes that boot together.

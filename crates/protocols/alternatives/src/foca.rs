@@ -17,7 +17,7 @@ use rumormill_protocol::{
 };
 
 use crate::{
-    core::{NodeCore, Stage},
+    core::{NodeCore, NodeLifecycle},
     member_table::MemberEntry,
 };
 
@@ -163,7 +163,7 @@ impl Protocol for Foca {
         if self.pending_boot.as_ref().is_some_and(|(at, _)| *at <= now) {
             self.begin(now);
         }
-        if self.core.stage == Stage::Joining && self.announce_at <= now {
+        if self.core.lifecycle == NodeLifecycle::Joining && self.announce_at <= now {
             self.announce(now);
         }
 
@@ -174,24 +174,24 @@ impl Protocol for Foca {
     }
 
     fn handle_command(&mut self, now: Time, command: Command) {
-        match (command, self.core.stage) {
-            (Command::WarmBoot(warm), Stage::Idle) => {
+        match (command, self.core.lifecycle) {
+            (Command::WarmBoot(warm), NodeLifecycle::Idle) => {
                 self.core.begin(Some(&warm));
                 self.start(Some(&warm));
                 self.pending_boot = Some((now + self.core.phase(), warm));
             }
-            (Command::Join { seeds }, Stage::Idle) => {
+            (Command::Join { seeds }, NodeLifecycle::Idle) => {
                 self.core.begin(None);
                 self.start(None);
                 let me = self.core.start.me;
                 self.seeds = seeds.into_iter().filter(|seed| seed.id != me).collect();
                 self.announce(now);
             }
-            (_, Stage::Idle | Stage::Left)
+            (_, NodeLifecycle::Idle | NodeLifecycle::Left)
             | (Command::WarmBoot(_) | Command::Join { .. } | Command::Propose { .. }, _) => {}
             (Command::Leave, _) => {
                 self.call_swim(now, |swim, runtime| swim.leave_cluster(runtime));
-                self.core.stage = Stage::Left;
+                self.core.lifecycle = NodeLifecycle::Left;
             }
             (Command::Put { request_id, key, value }, _) => self.put(now, request_id, &key, value),
             (Command::Delete { request_id, .. }, _) => self.core.delete(request_id),
@@ -208,7 +208,7 @@ impl Protocol for Foca {
         }
 
         let boot_at = self.pending_boot.as_ref().map(|(at, _)| *at);
-        let announce_at = (self.core.stage == Stage::Joining).then_some(self.announce_at);
+        let announce_at = (self.core.lifecycle == NodeLifecycle::Joining).then_some(self.announce_at);
         let timer = self.timers.first_key_value().map(|((at, _), _)| *at);
         [boot_at, announce_at, timer].into_iter().flatten().min()
     }
@@ -245,7 +245,7 @@ impl Foca {
     /// until someone else made contact.
     fn handle_isolation(&mut self, now: Time) {
         if self.config.settings.announce_when_alone == AnnounceWhenAlone::Off {
-            self.core.stage = Stage::Running;
+            self.core.lifecycle = NodeLifecycle::Running;
             return;
         }
 
@@ -281,7 +281,7 @@ impl Foca {
         call: impl FnOnce(&mut Swim, &mut FocaRuntime<'_>) -> Result<(), foca::Error>,
     ) {
         let Some(swim) = &mut self.swim else { return };
-        let was_running = self.core.stage == Stage::Running;
+        let was_running = self.core.lifecycle == NodeLifecycle::Running;
         let Self { core, timers, timers_set, removals, suspects, introduced, .. } = self;
         let mut runtime = FocaRuntime { now, core, timers, timers_set, removals, suspects, introduced };
 
@@ -305,7 +305,7 @@ impl Foca {
         }
 
         let me = self.core.start.me;
-        if was_running && self.core.stage == Stage::Joining {
+        if was_running && self.core.lifecycle == NodeLifecycle::Joining {
             self.handle_isolation(now);
         }
 
@@ -344,8 +344,12 @@ impl Runtime<Peer> for FocaRuntime<'_> {
             {
                 peer.set_status(self.core, Status::Alive);
             }
-            Notification::Active if self.core.stage == Stage::Joining => self.core.stage = Stage::Running,
-            Notification::Idle if self.core.stage == Stage::Running => self.core.stage = Stage::Joining,
+            Notification::Active if self.core.lifecycle == NodeLifecycle::Joining => {
+                self.core.lifecycle = NodeLifecycle::Running
+            }
+            Notification::Idle if self.core.lifecycle == NodeLifecycle::Running => {
+                self.core.lifecycle = NodeLifecycle::Joining
+            }
             _ => {}
         }
     }

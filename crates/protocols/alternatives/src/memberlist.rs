@@ -89,7 +89,7 @@ pub struct Memberlist {
     seeds: Vec<NodeId>,
     random: Random,
     out: Outbox<MemberlistPacket>,
-    stage: Stage,
+    lifecycle: NodeLifecycle,
     warm: Option<Arc<WarmBoot>>,
     /// The counter of this node's last write.
     written: u64,
@@ -120,9 +120,9 @@ pub struct Memberlist {
     is_blocked: bool,
 }
 
-/// A node's lifecycle stage.
+/// A node's lifecycle state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Stage {
+enum NodeLifecycle {
     /// Not started. Sends nothing.
     Idle,
     Running,
@@ -176,7 +176,7 @@ impl Protocol for Memberlist {
             config: settings.clone(),
             seeds: seeds.clone(),
             out: Outbox::new(),
-            stage: Stage::Idle,
+            lifecycle: NodeLifecycle::Idle,
             warm: None,
             written: generation_base_counter(start.generation),
             writes_received: 0,
@@ -268,8 +268,8 @@ impl Protocol for Memberlist {
     }
 
     fn handle_command(&mut self, now: Time, command: Command) {
-        match (command, self.stage) {
-            (Command::WarmBoot(warm), Stage::Idle) => {
+        match (command, self.lifecycle) {
+            (Command::WarmBoot(warm), NodeLifecycle::Idle) => {
                 self.table.load(warm.members.len(), &mut self.random);
                 self.serf.load(warm.members.len());
                 self.written = self.written.max(warm.version(self.start.me));
@@ -281,7 +281,7 @@ impl Protocol for Memberlist {
                 self.exchanges.begin(now, push_pull_at, &self.config, &mut self.random);
                 self.exchanges.set_joined_seeds(&std::mem::take(&mut self.seeds));
             }
-            (Command::Join { seeds }, Stage::Idle) => {
+            (Command::Join { seeds }, NodeLifecycle::Idle) => {
                 self.begin(now);
                 self.set_alive(now);
                 let stagger = self.config.push_pull_interval.mul_f64(self.random.random());
@@ -289,8 +289,8 @@ impl Protocol for Memberlist {
                 self.exchanges.skip_first_push_pull();
                 self.join(now, seeds);
             }
-            (Command::Leave, Stage::Running) => self.leave(now),
-            (_, Stage::Idle | Stage::Left)
+            (Command::Leave, NodeLifecycle::Running) => self.leave(now),
+            (_, NodeLifecycle::Idle | NodeLifecycle::Left)
             | (Command::WarmBoot(_) | Command::Join { .. } | Command::Leave | Command::Propose { .. }, _) => {
             }
             (Command::Put { request_id, key, value }, _) => self.put(request_id, &key, value),
@@ -318,8 +318,8 @@ impl Protocol for Memberlist {
             return None;
         }
 
-        let leaving = match self.stage {
-            Stage::Leaving(leaving) => Some(leaving.until),
+        let leaving = match self.lifecycle {
+            NodeLifecycle::Leaving(leaving) => Some(leaving.until),
             _ => None,
         };
         let next_send = [self.exchanges.next(), self.next_gossip].into_iter().flatten().min();
@@ -363,7 +363,7 @@ impl Memberlist {
     }
 
     const fn is_started(&self) -> bool {
-        matches!(self.stage, Stage::Running | Stage::Leaving(_))
+        matches!(self.lifecycle, NodeLifecycle::Running | NodeLifecycle::Leaving(_))
     }
 
     fn encoding(&self) -> Encoding {
@@ -379,7 +379,7 @@ impl Memberlist {
     }
 
     fn begin(&mut self, now: Time) {
-        self.stage = Stage::Running;
+        self.lifecycle = NodeLifecycle::Running;
         self.last_ack = now;
         self.table.set_address(Address::with_port(self.start.me, self.start.address.port()));
         self.gossip_phase = self.config.gossip_interval.mul_f64(self.random.random());

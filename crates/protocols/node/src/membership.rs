@@ -26,7 +26,7 @@ use self::{
 pub(crate) use self::{members::Members, reconnect::Reconnect, state::state_hash};
 use crate::{
     config::Peers,
-    node::{Context, LinkSet, Stage, Subsystem},
+    node::{Context, LinkSet, NodeLifecycle, Subsystem},
     wire::Update,
 };
 
@@ -264,7 +264,7 @@ impl Membership {
 
     /// Queues an update for dissemination, unless we're still joining and only learning what others know.
     fn disseminate(&mut self, cx: &mut Context, update: Update, source: Source) {
-        if cx.stage == Stage::Running {
+        if cx.lifecycle == NodeLifecycle::Running {
             self.enqueue(cx, update, source);
         }
     }

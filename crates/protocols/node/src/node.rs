@@ -30,7 +30,7 @@ use crate::{
 };
 
 pub(crate) use self::{
-    context::{Context, Stage, Subsystem},
+    context::{Context, NodeLifecycle, Subsystem},
     divergence::Divergence,
     links::{LinkSet, Liveness, PeerLinks},
     stall::StallDetector,
@@ -216,8 +216,8 @@ impl Protocol for Node {
 
     fn handle_command(&mut self, now: Time, command: Command) {
         self.cx.now = now;
-        match (command, self.cx.stage) {
-            (Command::WarmBoot(warm), Stage::Idle) => {
+        match (command, self.cx.lifecycle) {
+            (Command::WarmBoot(warm), NodeLifecycle::Idle) => {
                 let boot = self.cx.config.shared_cache.as_ref().map_or_else(
                     || Arc::new(WarmBootState::new(&warm)),
                     |shared_cache| shared_cache.boot(&warm),
@@ -226,12 +226,12 @@ impl Protocol for Node {
                 self.replication.replica.load(&mut self.cx, boot);
                 self.cx.prepares_for_writes = warm.prepares_for_writes;
 
-                self.begin(Stage::Running);
+                self.begin(NodeLifecycle::Running);
                 self.cx.neighbors.defer_probing(now);
                 self.choose_neighbors();
             }
-            (Command::Join { seeds }, Stage::Idle) => self.join(&seeds),
-            (_, Stage::Idle | Stage::Left) | (Command::WarmBoot(_), _) => {}
+            (Command::Join { seeds }, NodeLifecycle::Idle) => self.join(&seeds),
+            (_, NodeLifecycle::Idle | NodeLifecycle::Left) | (Command::WarmBoot(_), _) => {}
             (Command::Join { seeds }, _) => self.add_seeds(&seeds),
             (Command::Leave, _) => self.leave(),
             (Command::Put { request_id, key, value }, _) => {
@@ -323,9 +323,9 @@ impl Node {
     }
 
     /// Starts the timers at random phases, so that nodes started together don't run in lockstep.
-    fn begin(&mut self, stage: Stage) {
+    fn begin(&mut self, lifecycle: NodeLifecycle) {
         let cx = &mut self.cx;
-        cx.stage = stage;
+        cx.lifecycle = lifecycle;
         cx.members_divergence.record_match(cx.now);
         cx.state_divergence.record_match(cx.now);
 

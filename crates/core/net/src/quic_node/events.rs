@@ -5,7 +5,7 @@ use rumormill_protocol::{NodeId, Time};
 
 use super::QuicNode;
 use crate::{
-    connection::{Connection, Stage},
+    connection::{Connection, QuicState},
     links::CloseReason,
 };
 
@@ -48,7 +48,7 @@ impl QuicNode {
     fn expire(&mut self, now: Time, handle: ConnectionHandle) {
         let instant = self.clock.instant(now);
         let Some(connection) = self.connections.get_mut(handle) else { return };
-        let stage = connection.stage;
+        let state = connection.state;
         let timed_out = connection.refresh_deadline().is_some_and(|deadline| deadline <= now);
 
         if connection.quic.poll_timeout().is_some_and(|timeout| timeout <= instant) {
@@ -56,8 +56,8 @@ impl QuicNode {
             self.connections.mark_needs_transmit(handle);
         }
 
-        match stage {
-            Stage::Up(peer) if timed_out => self.abandon(now, peer, handle, CloseReason::TimedOut),
+        match state {
+            QuicState::Up(peer) if timed_out => self.abandon(now, peer, handle, CloseReason::TimedOut),
             _ if timed_out => self.close(now, handle, CloseReason::TimedOut),
             _ => {}
         }
@@ -86,10 +86,10 @@ impl QuicNode {
 
     fn handle_stream(&mut self, now: Time, handle: ConnectionHandle, event: &StreamEvent) {
         let Some(connection) = self.connections.get_mut(handle) else { return };
-        match (connection.handle_stream(event), connection.stage) {
+        match (connection.handle_stream(event), connection.state) {
             (Ok(false), _) => {}
             (Ok(true), _) => self.connections.mark_needs_transmit(handle),
-            (Err(reason), Stage::Up(peer)) => self.abandon(now, peer, handle, reason),
+            (Err(reason), QuicState::Up(peer)) => self.abandon(now, peer, handle, reason),
             (Err(reason), _) => self.close(now, handle, reason),
         }
     }
@@ -97,10 +97,10 @@ impl QuicNode {
     fn handle_connected(&mut self, now: Time, handle: ConnectionHandle) {
         let Some(connection) = self.connections.get_mut(handle) else { return };
         let identity = (self.identify)(&connection.quic).filter(|&peer| peer != self.me);
-        let Some(peer) = identity.filter(|&peer| connection.stage.accepts_peer(peer)) else {
-            let stage = connection.stage;
+        let Some(peer) = identity.filter(|&peer| connection.state.accepts_peer(peer)) else {
+            let state = connection.state;
             self.close(now, handle, CloseReason::Identity);
-            self.handle_dial_failure(now, stage);
+            self.handle_dial_failure(now, state);
             return;
         };
 
@@ -108,7 +108,7 @@ impl QuicNode {
             Side::Client => self.me,
             Side::Server => peer,
         };
-        connection.stage = Stage::Up(peer);
+        connection.state = QuicState::Up(peer);
 
         // If our final handshake packets are lost, the server gives up after `accept_timeout`. Do the same on
         // the client, where QUIC would otherwise keep retransmitting until the idle timeout.
@@ -121,19 +121,19 @@ impl QuicNode {
 
     fn handle_lost(&mut self, now: Time, handle: ConnectionHandle) {
         let Some(connection) = self.connections.get_mut(handle) else { return };
-        let stage = std::mem::replace(&mut connection.stage, Stage::Closed);
-        match stage {
-            Stage::Up(peer) => self.links.disconnected(now, peer, handle),
-            Stage::Dialing(_) | Stage::Accepting(_) => {
+        let state = std::mem::replace(&mut connection.state, QuicState::Closed);
+        match state {
+            QuicState::Up(peer) => self.links.disconnected(now, peer, handle),
+            QuicState::Dialing(_) | QuicState::Accepting(_) => {
                 self.traffic_counters.handshakes_failed += 1;
-                self.handle_dial_failure(now, stage);
+                self.handle_dial_failure(now, state);
             }
-            Stage::Closed => {}
+            QuicState::Closed => {}
         }
     }
 
-    fn handle_dial_failure(&mut self, now: Time, stage: Stage) {
-        if let Stage::Dialing(peer) = stage {
+    fn handle_dial_failure(&mut self, now: Time, state: QuicState) {
+        if let QuicState::Dialing(peer) = state {
             self.links.dial_failed(now, peer);
         }
     }
@@ -141,7 +141,7 @@ impl QuicNode {
     /// Delivers a connection's received messages to the protocol.
     fn receive(&mut self, now: Time, handle: ConnectionHandle) {
         let Some(connection) = self.connections.get_mut(handle) else { return };
-        let Stage::Up(peer) = connection.stage else { return };
+        let QuicState::Up(peer) = connection.state else { return };
 
         let protocol = &mut self.protocol;
         let traffic_counters = &mut self.traffic_counters;
@@ -168,7 +168,7 @@ impl QuicNode {
     }
 }
 
-impl Stage {
+impl QuicState {
     fn accepts_peer(self, peer: NodeId) -> bool {
         match self {
             Self::Dialing(expected) => expected == peer,

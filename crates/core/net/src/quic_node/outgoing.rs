@@ -10,7 +10,7 @@ use rumormill_protocol::{
 
 use super::QuicNode;
 use crate::{
-    connection::{Connection, Stage},
+    connection::{Connection, QuicState},
     links::{CloseReason, PoolAction},
     name::server_name,
 };
@@ -135,7 +135,7 @@ impl QuicNode {
         };
 
         self.traffic_counters.dials += 1;
-        self.connections.insert(handle, Connection::new(quic, Stage::Dialing(peer)));
+        self.connections.insert(handle, Connection::new(quic, QuicState::Dialing(peer)));
         self.links.dialing(peer, handle);
     }
 
@@ -151,7 +151,7 @@ impl QuicNode {
     /// Closes a connection without notifying the pool, which is left to the caller.
     pub(super) fn close(&mut self, now: Time, handle: ConnectionHandle, reason: CloseReason) {
         let Some(connection) = self.connections.get_mut(handle) else { return };
-        if matches!(connection.stage, Stage::Dialing(_) | Stage::Accepting(_)) {
+        if matches!(connection.state, QuicState::Dialing(_) | QuicState::Accepting(_)) {
             self.traffic_counters.handshakes_failed += 1;
         }
         connection.close(self.clock.instant(now), reason);

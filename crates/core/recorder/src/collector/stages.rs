@@ -17,7 +17,7 @@ const SLOW_FACTOR: u32 = 3;
 /// Attributes writes and deliveries to stages.
 #[derive(Clone, Debug)]
 pub(crate) struct StagesCollector {
-    stages: Vec<Stage>,
+    stages: Vec<StageTotals>,
     /// The writes by their stage, and by the second of the stage in which they were due.
     seconds: BTreeMap<(usize, u64), Second>,
     /// The time, cumulative wire bytes and live node count of each progress sample.
@@ -26,7 +26,7 @@ pub(crate) struct StagesCollector {
 }
 
 #[derive(Clone, Debug, Default)]
-struct Stage {
+struct StageTotals {
     time: Range<Time>,
     writes: u64,
     delivered_writes: f64,
@@ -45,7 +45,7 @@ impl StagesCollector {
     pub(crate) fn new(case: &Case, mut start: Time) -> Self {
         let mut stages = Vec::new();
         for stage in &case.stages {
-            stages.push(Stage { time: start..start + stage.duration, ..Stage::default() });
+            stages.push(StageTotals { time: start..start + stage.duration, ..StageTotals::default() });
             start += stage.duration;
         }
         Self { stages, seconds: BTreeMap::new(), progress_samples: Vec::new(), ip: case.network.ip }

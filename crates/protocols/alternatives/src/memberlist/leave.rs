@@ -5,7 +5,7 @@ use std::time::Duration;
 use rumormill_protocol::Time;
 
 use super::{
-    Memberlist, Stage,
+    Memberlist, NodeLifecycle,
     message::{Accusation, MemberlistMessage},
 };
 
@@ -59,12 +59,12 @@ impl Memberlist {
     }
 
     const fn enter(&mut self, step: LeaveStep, until: Time) {
-        self.stage = Stage::Leaving(Leaving { step, until });
+        self.lifecycle = NodeLifecycle::Leaving(Leaving { step, until });
     }
 
     /// Advances to the next step once the current broadcast has drained or timed out.
     pub(super) fn continue_leaving(&mut self, now: Time) {
-        let Stage::Leaving(Leaving { step, until }) = self.stage else { return };
+        let NodeLifecycle::Leaving(Leaving { step, until }) = self.lifecycle else { return };
         let me = self.start.me;
         let is_announced = match step {
             LeaveStep::BroadcastingIntent => !self.serf.intents.announces_leave(me),
@@ -80,7 +80,7 @@ impl Memberlist {
             LeaveStep::BroadcastingLeave if self.config.serf => {
                 self.enter(LeaveStep::Lingering, now + PROPAGATE_DELAY);
             }
-            LeaveStep::BroadcastingLeave | LeaveStep::Lingering => self.stage = Stage::Left,
+            LeaveStep::BroadcastingLeave | LeaveStep::Lingering => self.lifecycle = NodeLifecycle::Left,
         }
     }
 }

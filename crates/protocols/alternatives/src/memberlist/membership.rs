@@ -3,7 +3,7 @@
 use rumormill_protocol::{Event, NodeId, Status, Time};
 
 use super::{
-    Memberlist, Stage,
+    Memberlist, NodeLifecycle,
     address::Address,
     member::State,
     message::{Accusation, MemberlistMessage},
@@ -46,7 +46,7 @@ impl Memberlist {
 
         if node == self.start.me {
             let is_known = incarnation == before.incarnation() && generation == before.generation();
-            if self.stage == Stage::Running && incarnation >= before.incarnation() && !is_known {
+            if self.lifecycle == NodeLifecycle::Running && incarnation >= before.incarnation() && !is_known {
                 self.refute(now, incarnation);
             }
             return;
@@ -138,7 +138,7 @@ impl Memberlist {
         if !before.state().is_up() {
             return;
         }
-        if node == self.start.me && self.stage == Stage::Running {
+        if node == self.start.me && self.lifecycle == NodeLifecycle::Running {
             self.refute(now, incarnation);
             return;
         }

@@ -31,8 +31,8 @@ struct Probe {
     target: NodeId,
     incarnation: u32,
     sequence: u32,
-    stage: Stage,
-    /// When the current stage times out.
+    step: ProbeStep,
+    /// When the current step times out.
     next: Time,
     /// Whether the probe is waiting on a blocked send.
     is_suspended: bool,
@@ -46,7 +46,7 @@ struct Probe {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Stage {
+enum ProbeStep {
     /// The ping has not been sent.
     Pending,
     /// The ping was sent.
@@ -128,7 +128,7 @@ impl Memberlist {
             target,
             incarnation: self.member(target).incarnation(),
             sequence: self.prober.next_sequence(),
-            stage: Stage::Pending,
+            step: ProbeStep::Pending,
             next: now,
             is_suspended: false,
             // Lifeguard: an unhealthy node waits longer.
@@ -146,24 +146,24 @@ impl Memberlist {
             let sequence = probe.sequence;
 
             // The deadline does not move while the node is blocked.
-            probe.is_suspended = self.is_blocked && probe.stage != Stage::IndirectPinged;
+            probe.is_suspended = self.is_blocked && probe.step != ProbeStep::IndirectPinged;
             if probe.is_suspended {
                 return;
             }
 
-            match probe.stage {
-                Stage::Pending => {
-                    probe.stage = Stage::Pinged;
+            match probe.step {
+                ProbeStep::Pending => {
+                    probe.step = ProbeStep::Pinged;
                     probe.next = probe.deadline.min(now + self.config.probe_timeout);
                     self.ping(target, sequence);
                 }
-                Stage::Pinged => {
-                    probe.stage = Stage::IndirectPinged;
+                ProbeStep::Pinged => {
+                    probe.step = ProbeStep::IndirectPinged;
                     probe.next = probe.deadline;
                     let is_expired = probe.deadline <= now;
                     self.send_indirect_pings(target, sequence, is_expired);
                 }
-                Stage::IndirectPinged => self.end_probe(now),
+                ProbeStep::IndirectPinged => self.end_probe(now),
             }
         }
     }

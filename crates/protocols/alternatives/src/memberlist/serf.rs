@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, sync::Arc};
 use rumormill_protocol::{Dot, Event, NodeId, Time, Value};
 
 use super::{
-    Memberlist, Stage,
+    Memberlist, NodeLifecycle,
     identity::Encoding,
     member::{Member, State},
     message::{MemberlistMessage, UserEvent},
@@ -189,7 +189,7 @@ impl Memberlist {
             return false;
         }
 
-        if node == self.start.me && self.stage == Stage::Running {
+        if node == self.start.me && self.lifecycle == NodeLifecycle::Running {
             self.announce_join(now);
             return false;
         }

@@ -7,7 +7,7 @@ use rumormill_protocol::{Contact, Event, NodeId, Output, StartParams, Status, Ti
 use super::{MemberState, Membership};
 use crate::{
     config::{Config, Lifeguard, Peers},
-    node::{Context, Stage},
+    node::{Context, NodeLifecycle},
     replication::store::WarmBootState,
     wire::{Body, Update},
 };
@@ -33,7 +33,7 @@ impl Script {
         let start = StartParams { me: ME, address, generation: 0, seed: 1 };
         let mut cx = Context::new(&Arc::new(config), &start, Time::ZERO);
         cx.members.load(Arc::new(WarmBootState::new(&Arc::new(WarmBoot::new(contacts, Vec::new())))));
-        cx.stage = Stage::Running;
+        cx.lifecycle = NodeLifecycle::Running;
 
         let mut membership = Membership::default();
         membership.begin(&mut cx);

@@ -12,7 +12,7 @@ use rumormill_protocol::{Channel, MessageCategory, NodeId, Status, Time};
 pub(super) use self::{flood::Flood, link_queue::LinkQueue, piggyback::Piggyback};
 use crate::{
     membership::{MemberState, Membership},
-    node::{Context, LinkSet, Stage, Subsystem},
+    node::{Context, LinkSet, NodeLifecycle, Subsystem},
     wire::{Body, Update},
 };
 
@@ -54,7 +54,9 @@ impl Membership {
         let state = accused.unwrap_or_else(|| cx.members.state(to));
         let can_refute = match state.status() {
             Status::Alive => false,
-            Status::Unknown => cx.stage == Stage::Running && !cx.config.has_persistent_neighbors(),
+            Status::Unknown => {
+                cx.lifecycle == NodeLifecycle::Running && !cx.config.has_persistent_neighbors()
+            }
             Status::Suspect => accused.is_some() || cx.config.lifeguard.buddy,
             Status::Dead | Status::Left => true,
         };

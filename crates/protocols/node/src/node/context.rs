@@ -37,7 +37,7 @@ pub(crate) struct Context {
     /// Shared between nodes so that it stays in the CPU cache.
     pub(crate) config: Arc<Config>,
     pub(crate) start: StartParams,
-    pub(crate) stage: Stage,
+    pub(crate) lifecycle: NodeLifecycle,
     /// See [`WarmBoot::prepares_for_writes`](rumormill_protocol::WarmBoot::prepares_for_writes).
     pub(crate) prepares_for_writes: bool,
     pub(crate) random: RandomStreams,
@@ -96,7 +96,7 @@ impl IndexMut<Subsystem> for RandomStreams {
 
 /// A node's lifecycle state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Stage {
+pub(crate) enum NodeLifecycle {
     /// Not started. The node sends nothing.
     Idle,
     /// Waiting for a seed node's member table.
@@ -124,7 +124,7 @@ impl Context {
             now,
             config: Arc::clone(config),
             start: *start,
-            stage: Stage::Idle,
+            lifecycle: NodeLifecycle::Idle,
             prepares_for_writes: false,
             random: RandomStreams::new(start.seed),
             members: Members::new(config.shared_cache.is_some()),
@@ -147,12 +147,12 @@ impl Context {
 
     /// Whether the node is joining or running.
     pub(crate) const fn is_started(&self) -> bool {
-        matches!(self.stage, Stage::Joining | Stage::Running)
+        matches!(self.lifecycle, NodeLifecycle::Joining | NodeLifecycle::Running)
     }
 
     /// Whether the node has neighbors, or will have them as soon as it knows a member.
     pub(crate) fn has_neighbors(&self) -> bool {
-        self.stage == Stage::Running && self.config.has_persistent_neighbors()
+        self.lifecycle == NodeLifecycle::Running && self.config.has_persistent_neighbors()
     }
 
     /// The counters of this generation's writes are above this.
@@ -217,7 +217,7 @@ impl Context {
     pub(crate) fn send_hello(&mut self, to: NodeId, is_reply: bool) {
         let hello = Hello {
             is_reply,
-            joining: self.stage == Stage::Joining,
+            joining: self.lifecycle == NodeLifecycle::Joining,
             initial_members_hash: self.members.initial_members_hash(),
             members_hash: self.members.hash(),
             state_hash: self.summary.state,

@@ -5,7 +5,7 @@ use rumormill_protocol::{Channel, MessageCategory, NodeId};
 
 use crate::{
     config::Peers,
-    node::{Node, Stage, Subsystem, links::BitClaim},
+    node::{Node, NodeLifecycle, Subsystem, links::BitClaim},
     wire::Body,
 };
 
@@ -103,6 +103,6 @@ impl Node {
         for peer in peers {
             self.cx.send(peer, Channel::Stream, MessageCategory::Leave, Body::Updates(vec![leave_update]));
         }
-        self.cx.stage = Stage::Left;
+        self.cx.lifecycle = NodeLifecycle::Left;
     }
 }

@@ -9,7 +9,7 @@ use rumormill_protocol::{Channel, Contact, MessageCategory, NodeId, Output, Stat
 
 use crate::{
     membership::MemberState,
-    node::{Node, SEED_GRACE, Stage, Subsystem},
+    node::{Node, NodeLifecycle, SEED_GRACE, Subsystem},
     replication::HelloOutcome,
     util::limits::MEMBERS_PER_MESSAGE,
     wire::{Body, Hello, Update},
@@ -21,7 +21,7 @@ impl Node {
             self.cx.resend_leave(from, from);
         }
 
-        let joins = theirs.joining || self.cx.stage == Stage::Joining;
+        let joins = theirs.joining || self.cx.lifecycle == NodeLifecycle::Joining;
         let was_apart = self.cx.members.status(from) != Status::Alive;
         let recent_only = !joins
             && !was_apart
@@ -71,7 +71,7 @@ impl Node {
                 && update.state.generation() + 1 == cx.start.generation
                 && Duration::from_millis(update.age_ms.into()) >= cx.config.expire_after
         };
-        if cx.stage == Stage::Joining && updates.iter().any(is_own_expiry) {
+        if cx.lifecycle == NodeLifecycle::Joining && updates.iter().any(is_own_expiry) {
             self.replication.confirm_expiry(cx);
         }
 
@@ -148,7 +148,7 @@ impl Node {
         if self.cx.links.take_table_hash(from).is_some_and(|theirs| theirs != self.cx.members.hash()) {
             self.send_members(from);
         }
-        if self.cx.stage == Stage::Joining {
+        if self.cx.lifecycle == NodeLifecycle::Joining {
             self.complete_join();
         }
     }
@@ -158,7 +158,7 @@ impl Node {
     /// A new node tries one random seed first, to spread the load. A restarted node dials them all, because
     /// some may have restarted with it and lost their state.
     pub(super) fn join(&mut self, seeds: &[Contact]) {
-        self.begin(Stage::Joining);
+        self.begin(NodeLifecycle::Joining);
 
         let cx = &mut self.cx;
         let me = cx.start.me;
@@ -184,7 +184,7 @@ impl Node {
             cx.reconnect.add_seed(seed.id);
             cx.output(Output::SetAddress { id: seed.id, address: seed.address });
 
-            if cx.stage == Stage::Joining && !self.seeds.contains(&seed.id) {
+            if cx.lifecycle == NodeLifecycle::Joining && !self.seeds.contains(&seed.id) {
                 self.seeds.push(seed.id);
                 cx.output(Output::Pin(seed.id));
             } else if !cx.members.state(seed.id).is_member() {
@@ -203,7 +203,7 @@ impl Node {
 
     /// Completes the join once a seed has sent its member table, and frees the seeds for other joining nodes.
     fn complete_join(&mut self) {
-        self.cx.stage = Stage::Running;
+        self.cx.lifecycle = NodeLifecycle::Running;
         for seed in self.seeds.clone() {
             self.cx.output(Output::Unpin(seed));
         }
@@ -215,7 +215,7 @@ impl Node {
 
     /// Pings the seeds while joining, to detect half-open connections.
     pub(super) fn ping_seeds(&mut self) {
-        if self.cx.stage != Stage::Joining {
+        if self.cx.lifecycle != NodeLifecycle::Joining {
             return;
         }
 

@@ -6,7 +6,7 @@
 use rumormill_protocol::{Channel, MessageCategory, NodeId};
 
 use crate::{
-    node::{Node, Stage},
+    node::{Node, NodeLifecycle},
     wire::Body,
 };
 
@@ -15,7 +15,7 @@ impl Node {
     pub(super) fn offer_member_index(&mut self, peer: NodeId) {
         let cx = &mut self.cx;
         if cx.links.indexed_members(peer) < cx.members.indexed_count()
-            && cx.stage == Stage::Running
+            && cx.lifecycle == NodeLifecycle::Running
             && cx.links.has_exchanged_hello(peer)
         {
             let member_set_hash = cx.members.member_set_hash();

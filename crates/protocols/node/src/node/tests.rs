@@ -8,7 +8,7 @@ use std::{
 use rand::RngExt;
 use rumormill_protocol::{Contact, Dot, Event, NodeId, Output, StartParams, Time, WarmBoot, seeded_rng};
 
-use super::{Context, Stage, Subsystem};
+use super::{Context, NodeLifecycle, Subsystem};
 use crate::{
     config::{Config, SyncStrategy},
     replication::{
@@ -38,7 +38,7 @@ impl Node {
 
         let mut cx = Context::new(&config, &start, Time::ZERO);
         cx.members.load(Arc::new(WarmBootState::new(&Arc::new(WarmBoot::new(contacts, Vec::new())))));
-        cx.stage = Stage::Running;
+        cx.lifecycle = NodeLifecycle::Running;
         cx.neighbors.recompute(cx.start.me, &cx.members, None, cx.now, &mut cx.random[Subsystem::Membership]);
 
         let mut replication = sync::start(&config);

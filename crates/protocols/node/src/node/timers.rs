@@ -3,7 +3,7 @@
 use rumormill_protocol::{Output, Time};
 
 use crate::{
-    node::{Node, Stage, StallDetector},
+    node::{Node, NodeLifecycle, StallDetector},
     replication::SyncTimer,
 };
 
@@ -141,7 +141,7 @@ impl Node {
             }
             Timer::FullSync => self.replication.replica.start_full_sync(cx),
             Timer::CatchUp => self.replication.replica.request_next(cx),
-            Timer::Seeds if cx.stage == Stage::Joining => self.dial_seeds(),
+            Timer::Seeds if cx.lifecycle == NodeLifecycle::Joining => self.dial_seeds(),
             Timer::Seeds => self.release_seeds(),
             Timer::LocalWrites => self.replication.end_recovery(cx),
             Timer::Expiry => {

@@ -29,7 +29,7 @@ use super::{
     receivers,
 };
 use crate::{
-    node::{Context, Stage, Subsystem},
+    node::{Context, NodeLifecycle, Subsystem},
     util::earliest,
     wire::Body,
 };
@@ -165,7 +165,7 @@ impl ElectionState {
 
     /// Schedules the first campaign.
     pub(super) fn begin(&mut self, cx: &mut Context) {
-        let joins = cx.stage == Stage::Joining;
+        let joins = cx.lifecycle == NodeLifecycle::Joining;
         let position = if joins { 0 } else { self.position(cx) };
         // A random phase separates the waves from all other periodic messages.
         let phase: f64 = cx.random[Subsystem::Quorum].random_range(0.0..1.0);
@@ -253,7 +253,7 @@ impl ElectionState {
     /// Asks who would vote for us, without binding them.
     fn start_pre_vote(&mut self, cx: &mut Context) {
         self.wait_for_turn(cx);
-        if cx.stage == Stage::Running && cx.now >= self.votes_from {
+        if cx.lifecycle == NodeLifecycle::Running && cx.now >= self.votes_from {
             let number = self.last_pre_vote().saturating_add(1);
             self.pre_vote = Some((number, cx.start.me));
             self.begin_wave(cx, None, Candidacy::pre_vote(number, cx.start.me));
@@ -264,7 +264,7 @@ impl ElectionState {
     /// Starts a new term and requests votes.
     fn campaign(&mut self, cx: &mut Context) {
         let term = self.seen_term.max(self.voted_term).checked_add(1);
-        let may_campaign = cx.stage == Stage::Running && cx.now >= self.votes_from;
+        let may_campaign = cx.lifecycle == NodeLifecycle::Running && cx.now >= self.votes_from;
         let Some(term) = term else {
             self.campaign_at = None;
             return;

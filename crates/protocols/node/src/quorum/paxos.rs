@@ -29,7 +29,7 @@ use super::{
     recovery::{FULL_RECOVERY, RECOVERY, is_recovery, recovery_value},
 };
 use crate::{
-    node::{Context, Stage, Subsystem},
+    node::{Context, NodeLifecycle, Subsystem},
     util::{earliest, mix_bytes, mix2},
     wire::Body,
 };
@@ -262,7 +262,7 @@ impl Consensus {
         }
 
         // A node that hasn't joined yet must not propose, because it would be a majority by itself.
-        if proposer.wave.take().is_some() || cx.stage != Stage::Running {
+        if proposer.wave.take().is_some() || cx.lifecycle != NodeLifecycle::Running {
             proposer.until = cx.now + (interval * BACKOFF_INTERVALS).mul_f64(1.0 + backoff_factor);
             return;
         }

@@ -8,7 +8,7 @@ use rumormill_protocol::{Contact, Event, NodeId, Output, StartParams, Time, Warm
 use super::Quorum;
 use crate::{
     config::{Config, ElectionMode, Peers},
-    node::{Context, Stage},
+    node::{Context, NodeLifecycle},
     replication::store::WarmBootState,
     wire::Body,
 };
@@ -35,7 +35,7 @@ fn at_most_one_leader_under_message_loss() {
                 };
                 let mut cx = Context::new(&config, &start, Time::ZERO);
                 cx.members.load(Arc::clone(&boot));
-                cx.stage = Stage::Running;
+                cx.lifecycle = NodeLifecycle::Running;
                 let mut quorum = Quorum::new(config.election);
                 quorum.begin(&mut cx);
                 (cx, quorum)

@@ -41,7 +41,7 @@ struct Writes {
     /// When the writes were first announced, or when one of them last arrived.
     since: Time,
     check_at: Time,
-    stage: Stage,
+    state: RequestState,
 }
 
 /// A peer and the highest counter it announced.
@@ -52,7 +52,7 @@ struct Source {
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Stage {
+enum RequestState {
     /// The writes may still be in flight.
     Announced,
     /// A later write has arrived, so these are no longer expected.
@@ -110,11 +110,11 @@ impl MissingWrites {
         writes.counter = writes.counter.max(last.counter);
 
         // The response to an outstanding request will cover everything that the peer has sent so far.
-        if !matches!(writes.stage, Stage::Requested(source) if source.peer == peer) {
+        if !matches!(writes.state, RequestState::Requested(source) if source.peer == peer) {
             writes.sources.retain(|source| source.peer != peer);
             writes.sources.insert(0, Source { peer, counter: last.counter });
             writes.sources.truncate(MAX_PEERS);
-            writes.stage = Stage::OutOfOrder;
+            writes.state = RequestState::OutOfOrder;
             writes.check_at = now;
             self.check_by(now);
         }
@@ -131,8 +131,8 @@ impl MissingWrites {
             if self.by_writer.is_empty() {
                 self.next = None;
             }
-        } else if matches!(writes.stage, Stage::Requested(source) if source.counter <= last.counter) {
-            writes.stage = Stage::Announced;
+        } else if matches!(writes.state, RequestState::Requested(source) if source.counter <= last.counter) {
+            writes.state = RequestState::Announced;
             writes.check_at = now;
             self.check_by(now);
         }
@@ -189,12 +189,12 @@ impl MissingWrites {
                 return true;
             }
 
-            let waits_until = match writes.stage {
-                Stage::Announced => writes.since + repair_timeouts.before_request,
-                Stage::Requested(source) if state_of(source.peer) == SourceState::Sending => {
+            let waits_until = match writes.state {
+                RequestState::Announced => writes.since + repair_timeouts.before_request,
+                RequestState::Requested(source) if state_of(source.peer) == SourceState::Sending => {
                     writes.since + RESPONSE_TIMEOUT_MAX
                 }
-                Stage::Requested(_) | Stage::OutOfOrder => now,
+                RequestState::Requested(_) | RequestState::OutOfOrder => now,
             };
             if waits_until > now {
                 // Check again early, because the timeout shrinks as the lateness decays.
@@ -209,7 +209,7 @@ impl MissingWrites {
 
             let source = writes.sources.remove(0);
             requests.entry(source.peer).or_default().push(writer);
-            writes.stage = Stage::Requested(source);
+            writes.state = RequestState::Requested(source);
             writes.check_at = now + repair_timeouts.for_response;
             true
         });
@@ -222,8 +222,13 @@ impl MissingWrites {
         if self.by_writer.len() >= MAX_WRITERS && !self.by_writer.contains_key(&writer) {
             return None;
         }
-        let new =
-            || Writes { counter: 0, sources: SmallVec::new(), since: now, check_at, stage: Stage::Announced };
+        let new = || Writes {
+            counter: 0,
+            sources: SmallVec::new(),
+            since: now,
+            check_at,
+            state: RequestState::Announced,
+        };
         Some(self.by_writer.entry(writer).or_insert_with(new))
     }
 

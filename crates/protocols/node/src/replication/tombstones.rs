@@ -13,7 +13,7 @@ use super::{
     store::{MAX_KEYS, MAX_LISTED_KEYS, NodeStore, Scope},
 };
 use crate::{
-    node::{Context, Stage},
+    node::{Context, NodeLifecycle},
     util::mix_bytes,
 };
 
@@ -123,7 +123,7 @@ fn has_found_cluster(store: &NodeStore, cx: &Context) -> bool {
     let [mut recovered, _] = store.state().view(cx.start.me).split_at(cx.counter_floor());
     let has_witness = recovered.next().is_some()
         || cx.members.iter().any(|member| cx.members.state(member).generation() == 0);
-    has_witness && cx.stage == Stage::Running && !cx.reconnect.has_unknown_seed(&cx.members)
+    has_witness && cx.lifecycle == NodeLifecycle::Running && !cx.reconnect.has_unknown_seed(&cx.members)
 }
 
 fn is_tombstone(entry: &Entry) -> bool {

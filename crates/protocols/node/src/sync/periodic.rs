@@ -7,7 +7,7 @@ use rumormill_protocol::{Channel, Counter, MessageCategory, NodeId, Time};
 use super::SyncSetting;
 use crate::{
     config::Config,
-    node::{Context, Stage, Subsystem},
+    node::{Context, NodeLifecycle, Subsystem},
     replication::{HelloOutcome, LinkChange, Replica, Strategy, SyncTimer},
     wire::{Body, Reconcile},
 };
@@ -220,5 +220,5 @@ impl<O: SyncPayload> Periodic<O> {
 
 /// Whether the whole state is on its way to us, so that comparing hashes would only list all of it again.
 fn is_joining(replica: &Replica, cx: &Context) -> bool {
-    cx.stage == Stage::Joining || replica.catch_up.source(cx.now).is_some()
+    cx.lifecycle == NodeLifecycle::Joining || replica.catch_up.source(cx.now).is_some()
 }

@@ -10,7 +10,7 @@ use super::{PERIODS_PER_PROBE, health::nack_timeout, probe::AckTarget, suspicion
 use crate::{
     config::Peers,
     membership::Membership,
-    node::{Context, Stage, Subsystem},
+    node::{Context, NodeLifecycle, Subsystem},
     wire::{Body, Update},
 };
 
@@ -113,7 +113,7 @@ impl Membership {
         let members = cx.members.count();
         let random = &mut cx.random[Subsystem::Membership];
         let mut target = cx.reconnect.next_target(cx.now, period, members, random);
-        if target.is_none() && cx.stage == Stage::Running {
+        if target.is_none() && cx.lifecycle == NodeLifecycle::Running {
             target = cx.reconnect.next_seed(cx.now, period, &cx.members, random);
         }
 

@@ -9,7 +9,7 @@ use rumormill_protocol::{Channel, MessageCategory, NodeId, Status, Time};
 
 use super::{DeltaTree, LinkRole, tree_crossing_time};
 use crate::{
-    node::{Context, Stage, Subsystem},
+    node::{Context, NodeLifecycle, Subsystem},
     replication::{Replica, Strategy},
     wire::{Body, Wave},
 };
@@ -29,7 +29,7 @@ const ROOT_STAGGER: Duration = Duration::from_secs(1);
 impl DeltaTree {
     /// Starts a wave if there are writes and it is this node's turn.
     pub(super) fn start_wave_if_due(&mut self, replica: &Replica, cx: &mut Context) {
-        if cx.stage != Stage::Running {
+        if cx.lifecycle != NodeLifecycle::Running {
             return;
         }
 
@@ -62,7 +62,7 @@ impl DeltaTree {
 
         // A joining node knows only its seeds, so there is no better offer to wait for.
         let mut offer_timeout = OFFER_TIMEOUT + tree_crossing_time(cx);
-        if cx.stage == Stage::Joining {
+        if cx.lifecycle == NodeLifecycle::Joining {
             offer_timeout = Duration::ZERO;
             self.seed_parent.get_or_insert(from);
         }
