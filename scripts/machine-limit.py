@@ -24,7 +24,7 @@ IDLE_NODES = 10_000
 LOADED_NODES = [100, 1_000]
 SIZE_STEP = 2_500
 # The p99 scheduler lag that the largest cluster must stay below.
-LAG_MAX_US = 20_000
+MAX_LAG_US = 20_000
 # The file descriptors that a process needs besides the sockets of its nodes.
 SPARE_DESCRIPTORS = 100
 
@@ -68,7 +68,7 @@ def main():
             sizes["base"] = largest(cache, "base size", options.base, options.base_largest or options.largest)
         rows.append(
             ratios(
-                f"largest idle cluster with a lag below {LAG_MAX_US // 1000} ms (p99)",
+                f"largest idle cluster with a lag below {MAX_LAG_US // 1000} ms (p99)",
                 [sizes],
                 "nodes",
                 "base",
@@ -246,7 +246,7 @@ def largest(cache, name, program, first):
 
     def fits(nodes):
         run = cache.get(f"{name} {nodes}", idle, program, nodes)
-        return run["verdict"] == "valid" and run["lag_p99_us"] < LAG_MAX_US
+        return run["verdict"] == "valid" and run["lag_p99_us"] < MAX_LAG_US
 
     nodes = first
     while nodes > 0 and not fits(nodes):

@@ -31,13 +31,13 @@ HOSTS_SH, SLURM_SH = HERE / "hosts.sh", HERE / "slurm.sh"
 DEMO = HERE.parents[1] / "examples" / "fleet-demo.toml"
 HOSTS = 4
 # The timeout for one check, on top of its measured phase.
-CHECK_SECONDS_MAX = 280
+MAX_CHECK_SECONDS = 280
 # The idle timeout of the connection between coordinator and agent.
 SILENCE_SECONDS = 90
 # TCP takes 13 s to recover from an outage this long.
 OUTAGE_SECONDS = 8
 # Orphaned agents must exit within this time.
-EXIT_SECONDS_MAX = 10
+MAX_EXIT_SECONDS = 10
 NODES_PER_HOST = 6
 # A small cluster that detects failures within seconds.
 # With the tree, latencies are short enough to reveal clock errors and delays.
@@ -83,7 +83,7 @@ ROUND_TRIP_MS = 1_000
 BOOT_ATTEMPTS = 4
 STOP_SECONDS = 4.5
 # Allows for reading the counter a few milliseconds into the phase.
-BYTES_DIFFERENCE_MAX = 0.02
+MAX_BYTES_DIFFERENCE = 0.02
 # The machine's clock may be adjusted by this much between the starts of two processes.
 CLOCK_STEP_US = 2_000
 
@@ -125,7 +125,7 @@ def outside(name, args):
     ]  # fmt: skip
     command = [HOSTS_SH, "run", str(HOSTS), *([SLURM_SH] if name == "slurm" else []), *own]
     started_at = time.monotonic()
-    limit = CHECK_SECONDS_MAX + (args.seconds if name in MEASURING else 0)
+    limit = MAX_CHECK_SECONDS + (args.seconds if name in MEASURING else 0)
 
     # The child is in the same process group, so a signal to the group also ends the child.
     child = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
@@ -134,7 +134,7 @@ def outside(name, args):
     except subprocess.TimeoutExpired:
         # hosts.sh removes the hosts and their processes when it is terminated.
         child.terminate()
-        output, _ = child.communicate(timeout=EXIT_SECONDS_MAX * 3)
+        output, _ = child.communicate(timeout=MAX_EXIT_SECONDS * 3)
         output += f"the check timed out after {limit} s\n"
 
     left = [namespace for namespace in namespaces() if namespace.split("-")[0] == f"rmh{child.pid}"]
@@ -213,7 +213,7 @@ def demo(args, engine):
         print(
             f"{host}: the nodes counted {reported} B, the kernel {counted} B ({counted / reported - 1:+.2%})"
         )
-        expect(abs(counted / reported - 1) < BYTES_DIFFERENCE_MAX, f"the byte counts of {host} differ")
+        expect(abs(counted / reported - 1) < MAX_BYTES_DIFFERENCE, f"the byte counts of {host} differ")
 
     metrics = variant["metrics"]
     expect(metrics["failures"] == 4, f"4 nodes should fail: {metrics}")
@@ -320,7 +320,7 @@ def link_down(args):
     down = time.monotonic()
     while programs(args, 2):
         expect(
-            time.monotonic() < down + SILENCE_SECONDS + EXIT_SECONDS_MAX, "the agent on host 2 did not exit"
+            time.monotonic() < down + SILENCE_SECONDS + MAX_EXIT_SECONDS, "the agent on host 2 did not exit"
         )
         time.sleep(1)
     print(f"the agent on host 2 exited after {time.monotonic() - down:.1f} s")
@@ -369,7 +369,7 @@ def coordinator_killed(args):
     took = wait_for_agents_to_exit(args)
     print(f"all agents exited within {took:.1f} s after the coordinator was killed")
     while started := running("ssh", os.environ["HOSTS_NAME"]):
-        expect(time.monotonic() < killed + EXIT_SECONDS_MAX + 2, f"ssh processes are left: {started}")
+        expect(time.monotonic() < killed + MAX_EXIT_SECONDS + 2, f"ssh processes are left: {started}")
         time.sleep(0.1)
 
 
@@ -842,7 +842,7 @@ def wait_for_agents_to_exit(args):
     """Waits until no agent runs on any host. Returns the seconds that this took."""
     started_at = time.monotonic()
     while left := {host: found for host in range(1, HOSTS + 1) if (found := programs(args, host))}:
-        expect(time.monotonic() < started_at + EXIT_SECONDS_MAX, f"agents still run, by host: {left}")
+        expect(time.monotonic() < started_at + MAX_EXIT_SECONDS, f"agents still run, by host: {left}")
         time.sleep(0.1)
     return time.monotonic() - started_at
 

@@ -28,8 +28,8 @@ spec:
     - {key: benchmark, operator: Exists}
 """
 # Generous, because they only guard against hangs.
-RUN_SECONDS_MAX = 180
-POD_SECONDS_MAX = 60
+MAX_RUN_SECONDS = 180
+MAX_POD_SECONDS = 60
 
 
 class CheckFailed(Exception):
@@ -95,7 +95,7 @@ def validation_errors(pod):
         input=json.dumps(pod),
         capture_output=True,
         text=True,
-        timeout=POD_SECONDS_MAX,
+        timeout=MAX_POD_SECONDS,
         check=False,
     )
     return done.stderr if done.returncode else ""
@@ -200,7 +200,7 @@ class Fleet:
             cwd=self.home,
             capture_output=True,
             text=True,
-            timeout=RUN_SECONDS_MAX,
+            timeout=MAX_RUN_SECONDS,
             check=False,
         )
 
@@ -230,12 +230,12 @@ def pods():
 
 def kubectl(*words):
     return subprocess.run(
-        ["kubectl", *words], check=True, stdout=subprocess.PIPE, text=True, timeout=POD_SECONDS_MAX
+        ["kubectl", *words], check=True, stdout=subprocess.PIPE, text=True, timeout=MAX_POD_SECONDS
     ).stdout
 
 
 def wait_until(condition, message):
-    end = time.monotonic() + POD_SECONDS_MAX
+    end = time.monotonic() + MAX_POD_SECONDS
     while not condition():
         expect(time.monotonic() < end, message)
         time.sleep(1)

@@ -36,9 +36,9 @@ ADDRESSES = (f"{HOST}:{port}" for port in itertools.count(17_000))
 # Each holds a slot for 3 s, so this is more than twice what it takes to fill all 256.
 HANDSHAKES_PER_SECOND = 200
 RANDOM_PACKETS_PER_HANDSHAKE = 10
-RSS_MAX_MB = 200
+MAX_RSS_MB = 200
 # Allowed growth from the second to the last quarter of the flood. Tables fill up during the first.
-RSS_GROWTH_MAX = 0.1
+MAX_RSS_GROWTH = 0.1
 WRK_SCRIPT = """
 function delay() return 20 end
 function request()
@@ -128,8 +128,8 @@ def flood(seconds):
         require(peer.logged(target, "alive"), "the peer's log has no membership changes")
         require(counts["handshake replies"], "no handshake got under way, so the flood proves nothing")
         require(wrk.returncode == 0 and not re.search("Non-2xx|Socket errors", report), "requests failed")
-        require(peak <= RSS_MAX_MB, f"RSS exceeded {RSS_MAX_MB} MB")
-        require(late <= early * (1 + RSS_GROWTH_MAX), f"RSS grew from {early:.1f} to {late:.1f} MB")
+        require(peak <= MAX_RSS_MB, f"RSS exceeded {MAX_RSS_MB} MB")
+        require(late <= early * (1 + MAX_RSS_GROWTH), f"RSS grew from {early:.1f} to {late:.1f} MB")
     log(f"ok: the node survived a flood of {seconds} s")
 
 

@@ -18,9 +18,9 @@ import cairosvg
 from PIL import Image, ImageChops, ImageFilter
 
 # Renderers antialias and position glyphs slightly differently, so the charts are blurred first. A missing or
-# displaced label or bar still changes a pixel by more than DIFFERENCE_MAX out of 255.
+# displaced label or bar still changes a pixel by more than MAX_DIFFERENCE out of 255.
 BLUR_PX = 7
-DIFFERENCE_MAX = 50
+MAX_DIFFERENCE = 50
 # CairoSVG reads only the first font of a list. If a machine has a later one, the programs would choose
 # different fonts.
 ONE_FONT = """<fontconfig>
@@ -89,7 +89,7 @@ def are_alike(paths: list[str]) -> bool:
         for name in ("cairo", "chromium"):
             difference = ImageChops.difference(charts["rsvg"], charts[name]).getextrema()[1]
             print(f"{file.name}: {name} differs from rsvg by at most {difference} of 255")
-            is_wrong |= difference > DIFFERENCE_MAX
+            is_wrong |= difference > MAX_DIFFERENCE
     return not is_wrong
 
 

@@ -18,7 +18,7 @@ CONTROLLERS=(cpu cpuacct cpuset memory devices freezer blkio pids systemd)
 VERSION=1.34
 DEBIAN_PACKAGES=(containerd runc containernetworking-plugins etcd-server busybox-static)
 # The startup timeout for each Kubernetes component.
-START_SECONDS_MAX=90
+MAX_START_SECONDS=90
 
 unavailable() {
     echo "$1" >&2
@@ -190,7 +190,7 @@ start() {
 
 # await COMMAND...: repeats a command until it succeeds.
 await() {
-    local end=$((SECONDS + START_SECONDS_MAX))
+    local end=$((SECONDS + MAX_START_SECONDS))
     until "$@" >await.log 2>&1; do
         if ((SECONDS > end)); then
             tail -n 10 ./*.log >&2

@@ -23,7 +23,7 @@ import time
 from node_process import Cluster, Failure, Node, require
 
 EXPIRE_SECONDS = 15
-KEYS_MAX = 65_536
+MAX_KEYS = 65_536
 CASES = {}
 
 
@@ -587,7 +587,7 @@ def slowhttp(lab, keys=0, requests=(b"", b"GET /kv HT")):
 
 @case
 def many(lab):
-    slowhttp(lab, KEYS_MAX, [b"GET /kv HTTP/1.1\r\nHost: localhost\r\n\r\n"])
+    slowhttp(lab, MAX_KEYS, [b"GET /kv HTTP/1.1\r\nHost: localhost\r\n\r\n"])
 
 
 @case

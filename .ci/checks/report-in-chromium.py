@@ -25,7 +25,7 @@ from chromium import Browser
 from results import read_json
 
 VIEWS = [(width, scheme) for width in (1280, 390) for scheme in ("light", "dark")]
-FOLDED_HEIGHT_MAX = 1300
+MAX_FOLDED_HEIGHT = 1300
 
 # This script runs in the page. It returns layout errors, the kinds of charts, the status and the embedded
 # summary.
@@ -129,7 +129,7 @@ def check(browser: Browser, directory: pathlib.Path, given: argparse.Namespace) 
         page = browser.evaluate(INSPECTION)
         found = page["problems"] + browser.errors(url) + data_errors(page, directory)
         found += [f"there is no chart {kind}" for kind in kinds if kind not in page["charts"]]
-        if given.one_screen and width > 1000 and (page["leadEnd"] > 1 or page["height"] > FOLDED_HEIGHT_MAX):
+        if given.one_screen and width > 1000 and (page["leadEnd"] > 1 or page["height"] > MAX_FOLDED_HEIGHT):
             found.append(f"{page['height']} px tall, and the histograms need {page['leadEnd']:.1f} screens")
         problems += [f"{directory.name} at {width} px, {scheme}: {problem}" for problem in found]
         print(

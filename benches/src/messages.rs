@@ -14,7 +14,7 @@ pub(crate) const VALUE_BYTES: usize = 128;
 const KEYS_PER_NODE: u64 = 8;
 /// Gap between node IDs in a message. Consecutive IDs would encode unrealistically well.
 const MEMBER_STRIDE: u32 = 37;
-const VERSION_MAX: u64 = 300;
+const MAX_VERSION: u64 = 300;
 const PORT: u16 = 7_946;
 
 /// The content of values.
@@ -61,7 +61,7 @@ pub(crate) fn writes(writers: u32, values: Values) -> Vec<Entry> {
 
 /// A digest with pseudorandom versions.
 pub(crate) fn digest(writers: u32) -> Body {
-    let version = |writer: u32| (NodeId(writer), 1 + mix(u64::from(writer)) % VERSION_MAX);
+    let version = |writer: u32| (NodeId(writer), 1 + mix(u64::from(writer)) % MAX_VERSION);
     Body::Digest(Digest {
         first: 0,
         end: u32::MAX,

@@ -16,7 +16,7 @@ const REPORTS_PER_CYCLE: u32 = 10;
 const CYCLE: Duration = REPORT_INTERVAL.saturating_mul(REPORTS_PER_CYCLE);
 
 /// Latencies are uniformly distributed up to this limit.
-const LATENCY_MAX: Duration = Duration::from_millis(50);
+const MAX_LATENCY: Duration = Duration::from_millis(50);
 
 /// Pre-generated reports in which every write reaches every node.
 pub struct Replay {
@@ -50,7 +50,7 @@ impl Replay {
             let writer = NodeId((mix(mix(case.run.seed) ^ u64::from(number)) % nodes as u64) as u32);
             writes_per_cycle[writer.index()] += 1;
             writes.push(ReplayedWrite {
-                at: Time::ZERO + (CYCLE - LATENCY_MAX) * number / count,
+                at: Time::ZERO + (CYCLE - MAX_LATENCY) * number / count,
                 dot: Dot { writer, counter: writes_per_cycle[writer.index()] },
             });
         }
@@ -166,7 +166,7 @@ impl ReplayedAgent {
 
 /// Constant for each pair of nodes, so that a writer's writes arrive in order.
 fn latency(writer: NodeId, node: NodeId) -> Duration {
-    Duration::from_nanos(mix(mix(writer.0.into()) ^ u64::from(node.0)) % LATENCY_MAX.as_nanos() as u64)
+    Duration::from_nanos(mix(mix(writer.0.into()) ^ u64::from(node.0)) % MAX_LATENCY.as_nanos() as u64)
 }
 
 fn report_index(at: Time) -> usize {

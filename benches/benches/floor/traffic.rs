@@ -17,7 +17,7 @@ use crate::network::{Buffer, LINKS, Network, Node, Packet};
 
 /// Limits on deliveries in flight, per node and in total.
 const WINDOW_PER_NODE: u64 = 32;
-const WINDOW_MAX: u64 = 10_000;
+const MAX_WINDOW: u64 = 10_000;
 
 /// Like QUIC, a node acknowledges every second write on a link.
 const WRITES_PER_ACK: u8 = 2;
@@ -26,12 +26,12 @@ const EVENTS_PER_WAIT: usize = 256;
 const WAIT_MS: u8 = 1;
 
 /// Traffic only stalls this long if a packet was lost.
-const SILENCE_MAX: Duration = Duration::from_secs(20);
+const MAX_SILENCE: Duration = Duration::from_secs(20);
 
 /// Sends writes from random nodes to all nodes of a tree, as fast as possible. Returns the CPU time.
 pub(crate) fn spread_writes(tree: &Network, writes: u64) -> Duration {
     let receivers = tree.nodes.len() as u64 - 1;
-    let window = (WINDOW_PER_NODE * receivers).min(WINDOW_MAX);
+    let window = (WINDOW_PER_NODE * receivers).min(MAX_WINDOW);
     Traffic {
         network: tree,
         operations: writes,
@@ -115,7 +115,7 @@ impl Traffic<'_> {
                 last_arrival = elapsed;
             }
             assert!(
-                elapsed - last_arrival < SILENCE_MAX,
+                elapsed - last_arrival < MAX_SILENCE,
                 "the kernel dropped a packet: raise net.core.rmem_max"
             );
         }

@@ -9,7 +9,7 @@ from .common import LEAGUE, LeagueError, short_hash
 
 HOME = LEAGUE / "entries"
 DEFAULT = "default"
-SETTINGS_MAX = 6
+MAX_SETTINGS = 6
 PIN_FILES = ("go.mod", "Cargo.lock", "package.json", "requirements.txt")
 NAME = re.compile(r"[a-z][a-z0-9-]{0,23}")
 NAME_RULE = "must be 1 to 24 lowercase letters, digits and hyphens, starting with a letter"
@@ -148,8 +148,8 @@ def problems(entry):
 def grid_problems(entry):
     if entry.grid.get(DEFAULT) != {}:
         yield "`grid` needs the line `default = {}`"
-    if len(entry.grid) > SETTINGS_MAX:
-        yield f"`grid` has {len(entry.grid)} settings: keep at most {SETTINGS_MAX}"
+    if len(entry.grid) > MAX_SETTINGS:
+        yield f"`grid` has {len(entry.grid)} settings: keep at most {MAX_SETTINGS}"
     for name, settings in [("node", entry.node), *entry.grid.items()]:
         if not NAME.fullmatch(name):
             yield f"the setting `{name}` {NAME_RULE}"

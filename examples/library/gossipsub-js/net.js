@@ -25,9 +25,9 @@ const FIRST_WINDOW = 10;
 const DUPLICATES_OF_LOSS = 3;
 const HELLO_TIMEOUT_MS = 1_000;
 const ACKNOWLEDGEMENT_DELAY_MS = 40;
-const TIMEOUT_MIN_MS = 200;
-const TIMEOUT_MAX_MS = 120_000;
-const TIMEOUTS_OF_CLOSED_MAX = 8;
+const MIN_TIMEOUT_MS = 200;
+const MAX_TIMEOUT_MS = 120_000;
+const MAX_TIMEOUTS_OF_CLOSED = 8;
 
 export const addressOf = (node) => `10.${node >> 16}.${(node >> 8) & 255}.${node & 255}`;
 const nodeAt = (address) => address.split(".").reduce((number, part) => number * 256 + Number(part), 0) & 0xffffff;
@@ -98,8 +98,8 @@ class Socket extends Duplex {
   }
 
   patience() {
-    const first = this.roundTrip === undefined ? HELLO_TIMEOUT_MS : TIMEOUT_MIN_MS + this.roundTrip;
-    return Math.min(first * 2 ** this.timeouts, TIMEOUT_MAX_MS);
+    const first = this.roundTrip === undefined ? HELLO_TIMEOUT_MS : MIN_TIMEOUT_MS + this.roundTrip;
+    return Math.min(first * 2 ** this.timeouts, MAX_TIMEOUT_MS);
   }
 
   /** Without an acknowledgement, TCP begins again with the first segment. */
@@ -108,7 +108,7 @@ class Socket extends Duplex {
     this.timeouts += 1;
     this.underWay = 0;
     this.window = 1;
-    if (this.destroyed && this.timeouts > TIMEOUTS_OF_CLOSED_MAX) this.forget();
+    if (this.destroyed && this.timeouts > MAX_TIMEOUTS_OF_CLOSED) this.forget();
     else this.transmit();
   }
 

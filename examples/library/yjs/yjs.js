@@ -4,7 +4,7 @@
 const rumormill = require("../rumormill.js");
 const Y = require("yjs");
 
-const DATAGRAM_BYTES_MAX = 65_507;
+const MAX_DATAGRAM_BYTES = 65_507;
 
 // The first byte of a message. The first two kinds start an exchange.
 const [FULL_STATE, VERSIONS, VERSIONS_REPLY, UPDATE] = [0, 1, 2, 3];
@@ -51,7 +51,7 @@ class Node extends rumormill.Node {
 
   tell(to, kind, body, cause) {
     const message = Buffer.concat([Buffer.of(kind), body]);
-    if (message.length > DATAGRAM_BYTES_MAX) this.request(to, message, cause);
+    if (message.length > MAX_DATAGRAM_BYTES) this.request(to, message, cause);
     else this.send(to, message, cause);
   }
 }

@@ -60,13 +60,13 @@ struct Mine {
     /// Each member's status, applied write count and last heartbeat time.
     members: BTreeMap<NodeId, (Status, u64, Time)>,
     values: BTreeMap<(NodeId, Key), Value>,
-    /// The latest writes of this node, newest first. At most [`OWN_MAX`], so that they fit in one message.
+    /// The latest writes of this node, newest first. At most [`MAX_OWN`], so that they fit in one message.
     own: VecDeque<(u64, Key, Value)>,
     outputs: VecDeque<Output<Gossip>>,
 }
 
-const OWN_MAX: usize = 15;
-const VALUES_MAX: usize = 1 << 20;
+const MAX_OWN: usize = 15;
+const MAX_VALUES: usize = 1 << 20;
 
 impl Protocol for Mine {
     type Config = Duration;
@@ -94,7 +94,7 @@ impl Protocol for Mine {
                 let dot = Dot { writer: me, counter };
                 self.outputs.push_back(Output::Event(Event::Wrote { request_id, dot }));
                 self.own.push_front((counter, key.clone(), value.clone()));
-                self.own.truncate(OWN_MAX);
+                self.own.truncate(MAX_OWN);
                 self.take(me, counter, key, value);
             }
             (Command::Delete { request_id, .. }, Some(_)) => {
@@ -168,7 +168,7 @@ impl Mine {
     /// Applies a write unless it is a duplicate. Each writer's writes arrive in order.
     fn take(&mut self, writer: NodeId, counter: u64, key: Key, value: Value) {
         let Some((_, version, _)) = self.members.get_mut(&writer) else { return };
-        if counter > *version && self.values.len() < VALUES_MAX {
+        if counter > *version && self.values.len() < MAX_VALUES {
             let applied = Event::Applied(Dot { writer, counter });
             if writer != self.start.me {
                 self.outputs.push_back(Output::Event(applied));

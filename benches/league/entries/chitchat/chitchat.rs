@@ -191,12 +191,12 @@ static SENT: Mutex<BTreeMap<u32, RecvOutcome>> = Mutex::new(BTreeMap::new());
 static COUNT: AtomicU32 = AtomicU32::new(0);
 
 /// The longest UDP payload over IPv4.
-const PACKET_BYTES_MAX: usize = 65_507;
+const MAX_PACKET_BYTES: usize = 65_507;
 
 #[async_trait]
 impl Transport for Network {
     async fn open(&self, address: SocketAddr) -> anyhow::Result<Box<dyn Socket>> {
-        let codec = ChannelTransport::with_mtu(PACKET_BYTES_MAX).open(address).await?;
+        let codec = ChannelTransport::with_mtu(MAX_PACKET_BYTES).open(address).await?;
         Ok(Box::new(NodeSocket { node: self.0.clone(), codec }))
     }
 }

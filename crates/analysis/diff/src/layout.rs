@@ -15,7 +15,7 @@ use rumormill_results::{
 };
 
 use crate::{
-    ComparedMetric, Comparison, Conclusion, Diff, Failures, Finding, report::find_row, samples::RUNS_MIN,
+    ComparedMetric, Comparison, Conclusion, Diff, Failures, Finding, report::find_row, samples::MIN_RUNS,
     sides::row_name,
 };
 
@@ -70,7 +70,7 @@ impl Comparison {
     /// The conclusion, and what to do if it is uncertain.
     fn outcome(&self) -> (String, String) {
         let [old, new] = self.diff.repetitions;
-        let repetitions = if old.min(new) < RUNS_MIN { RUNS_MIN } else { 2 * old.min(new) };
+        let repetitions = if old.min(new) < MIN_RUNS { MIN_RUNS } else { 2 * old.min(new) };
         let repeat = format!("Measure both sides with `rumormill run --repetitions {repetitions}`");
 
         let is_worse = |finding| {

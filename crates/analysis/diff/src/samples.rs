@@ -8,7 +8,7 @@ use crate::{
 };
 
 /// The minimum number of runs per side for a t-test.
-pub(crate) const RUNS_MIN: usize = 3;
+pub(crate) const MIN_RUNS: usize = 3;
 
 /// Statistics for one metric.
 pub(crate) struct MetricTest {
@@ -31,7 +31,7 @@ pub(crate) fn paired_runs<'a>(all: &Sides<Vec<&'a Run>>) -> Sides<Vec<&'a Run>> 
         |seed: u64| all.iter().all(|side| side.binary_search_by_key(&seed, |run| run.seed).is_ok());
     let common =
         all.as_ref().map(|side| side.iter().copied().filter(|run| is_common(run.seed)).collect::<Vec<_>>());
-    if common.old.len() >= RUNS_MIN { common } else { all.clone() }
+    if common.old.len() >= MIN_RUNS { common } else { all.clone() }
 }
 
 impl MetricTest {
@@ -49,7 +49,7 @@ impl MetricTest {
         }
 
         let means = Sides { old: mean(metric, &old, &runs.old), new: mean(metric, &new, &runs.new) };
-        if count < RUNS_MIN {
+        if count < MIN_RUNS {
             return Some(Self {
                 means,
                 test: None,

@@ -58,7 +58,7 @@ fn completions(point: &Point, parameters: &[Parameter]) -> Vec<Point> {
             values.iter().map(|value| point.pairs().chain([(key.as_str(), value.clone())]).collect())
         });
         // Only a forged result can exceed the limit.
-        points = extended.take(Matrix::CASES_MAX).collect();
+        points = extended.take(Matrix::MAX_CASES).collect();
     }
     points
 }

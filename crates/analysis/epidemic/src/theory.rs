@@ -121,7 +121,7 @@ impl Epidemic {
 fn smallest_residue(c: f64) -> f64 {
     /// Maximum number of iterations. They converge slowly if c is close to 1. The remaining error is far
     /// below the differences between runs.
-    const STEPS_MAX: usize = 100_000;
+    const MAX_STEPS: usize = 100_000;
     const TOLERANCE: f64 = 1e-15;
 
     if c <= 1.0 {
@@ -129,7 +129,7 @@ fn smallest_residue(c: f64) -> f64 {
     }
 
     let mut residue = 0.0;
-    for _ in 0..STEPS_MAX {
+    for _ in 0..MAX_STEPS {
         let next = (-c * (1.0 - residue)).exp();
         if next - residue < TOLERANCE {
             break;

@@ -22,7 +22,7 @@ const END_PERIODS: u32 = 100;
 const HEAL_PERIODS: u32 = 300;
 
 /// A floor for the protocol period when computing these delays.
-const PERIOD_MIN: Duration = Duration::from_secs(1);
+const MIN_PERIOD: Duration = Duration::from_secs(1);
 
 /// A cluster size and fault schedule, to be run with many seeds.
 #[derive(Clone, Debug, PartialEq)]
@@ -235,7 +235,7 @@ impl TestCase {
     }
 }
 
-/// The protocol period, but at least [`PERIOD_MIN`].
+/// The protocol period, but at least [`MIN_PERIOD`].
 fn period(subject: &Subject) -> Duration {
-    subject.period.max(PERIOD_MIN)
+    subject.period.max(MIN_PERIOD)
 }

@@ -32,7 +32,7 @@ use crate::{
 const NODES: [usize; 2] = [3, 8];
 
 /// Clusters larger than this count as slow to simulate.
-const QUICK_NODES_MAX: usize = 100;
+const MAX_QUICK_NODES: usize = 100;
 
 /// When to issue the write that [`Invariant::Values`] watches.
 const EARLY_WRITE_TIME: Duration = Duration::from_secs(1);
@@ -97,7 +97,7 @@ struct FirstRun {
 impl Hunt<'_> {
     /// Whether runs will be slow because they use an external library or a large cluster.
     pub fn is_slow(scenario: &Case, nodes: Option<usize>) -> bool {
-        scenario.subject().kind == SubjectKind::Library || nodes > Some(QUICK_NODES_MAX)
+        scenario.subject().kind == SubjectKind::Library || nodes > Some(MAX_QUICK_NODES)
     }
 
     /// Runs the search, reporting progress to `on_event`.

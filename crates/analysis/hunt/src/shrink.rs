@@ -11,14 +11,14 @@ use crate::{
 };
 
 /// The smallest cluster in which a node can crash and the others can disagree about it.
-const NODES_MIN: usize = 3;
+const MIN_NODES: usize = 3;
 
 /// For faults with up to this many targets, shrinking tries removing each target in turn.
-const SPARED_MAX: usize = 8;
+const MAX_SPARED: usize = 8;
 
 /// The same faults in smaller clusters, the smallest first.
 pub(crate) fn smaller_clusters(case: &TestCase) -> Vec<TestCase> {
-    let sizes = NODES_MIN.max(2 * case.affected_nodes() + 1)..case.nodes;
+    let sizes = MIN_NODES.max(2 * case.affected_nodes() + 1)..case.nodes;
     sizes.map(|nodes| TestCase { nodes, ..case.clone() }).collect()
 }
 
@@ -87,7 +87,7 @@ pub(crate) fn simplifications(case: &TestCase, special_nodes: &[SpecialNodes]) -
 fn fewer_targets(targets: &NodeSelector, affected_nodes: usize) -> Vec<NodeSelector> {
     let mut candidates = vec![NodeSelector::Count(affected_nodes / 2)];
     let Some(named) = targets.listed_ids() else {
-        if (3..=SPARED_MAX).contains(&affected_nodes) {
+        if (3..=MAX_SPARED).contains(&affected_nodes) {
             candidates.push(NodeSelector::Count(affected_nodes - 1));
         }
         return candidates;
@@ -95,7 +95,7 @@ fn fewer_targets(targets: &NodeSelector, affected_nodes: usize) -> Vec<NodeSelec
 
     let (first, second) = named.split_at(affected_nodes / 2);
     candidates.extend([first, second].map(|half| NodeSelector::Nodes(half.to_vec())));
-    if (3..=SPARED_MAX).contains(&affected_nodes) {
+    if (3..=MAX_SPARED).contains(&affected_nodes) {
         for spared in (0..affected_nodes).rev() {
             let mut rest = named.to_vec();
             rest.remove(spared);

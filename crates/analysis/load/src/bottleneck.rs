@@ -35,13 +35,13 @@ const FASTER_FRACTION: f64 = 0.6;
 const SECOND_PROBE_FACTOR: f64 = 1.4;
 
 /// A real-time step is invalid if other processes use more than this fraction of the CPU.
-const OTHER_CPU_FRACTION_MAX: f64 = 0.1;
+const MAX_OTHER_CPU_FRACTION: f64 = 0.1;
 
 /// The generator has not kept up if more than this fraction of the offered writes is late.
-const LATE_FRACTION_MAX: f64 = 0.05;
+const MAX_LATE_FRACTION: f64 = 0.05;
 
 /// Fewer late writes than this can come from a single hiccup.
-const LATE_WRITES_MIN: u64 = 10;
+const MIN_LATE_WRITES: u64 = 10;
 
 /// A rerun of the lowest failing step with one resource doubled.
 pub(crate) struct Probe {
@@ -201,7 +201,7 @@ pub(crate) fn invalidated_by(result: &Run) -> Option<String> {
     }
 
     if let Some(fraction) =
-        result.details.usage.other_cpu_fraction.filter(|fraction| *fraction > OTHER_CPU_FRACTION_MAX)
+        result.details.usage.other_cpu_fraction.filter(|fraction| *fraction > MAX_OTHER_CPU_FRACTION)
     {
         return Some(format!("Other processes used {:.0}% of the CPU.", fraction * 100.0));
     }
@@ -275,6 +275,6 @@ fn generator_cause(result: &Run) -> Option<LimitCause> {
     let dropped = result.metrics.count(metric::DROPPED_WRITES);
     let offered = result.metrics.or_zero(metric::OFFERED) * result.conditions.measured_seconds;
 
-    let has_many_late = late >= LATE_WRITES_MIN && late as f64 > LATE_FRACTION_MAX * offered;
+    let has_many_late = late >= MIN_LATE_WRITES && late as f64 > MAX_LATE_FRACTION * offered;
     (dropped > 0 || has_many_late).then_some(LimitCause::Generator { late_writes: late + dropped })
 }

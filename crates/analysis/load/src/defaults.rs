@@ -21,8 +21,8 @@ const REAL_STATE_BYTES: usize = 64_000_000;
 /// The key count for full-state sync. A larger state would saturate the default uplink even when idle.
 const FULL_STATE_KEYS: usize = 400;
 
-const KEYS_PER_NODE_MIN: usize = 8;
-const KEYS_PER_NODE_MAX: usize = 1_024;
+const MIN_KEYS_PER_NODE: usize = 8;
+const MAX_KEYS_PER_NODE: usize = 1_024;
 
 /// The starting rate, in writes per second.
 pub(crate) const FIRST_RATE: f64 = 10.0;
@@ -45,7 +45,7 @@ pub fn add_defaults(builder: &mut ScenarioBuilder, has_full_state: bool) -> Resu
     // Compressible values would hide the limit of a link.
     builder.default_to(key::VALUES, Values::Random)?;
     builder.default_to(key::AGE, Duration::from_secs(3_600))?;
-    builder.default_to(key::COOL_DOWN, Phases::FULL_COOL_DOWN_MIN)?;
+    builder.default_to(key::COOL_DOWN, Phases::MIN_FULL_COOL_DOWN)?;
     builder.default_to(key::CRASH_ROUND, false)?;
     if !builder.has_value_size() {
         builder.set_default_size(WRITE_BYTES)?;
@@ -71,7 +71,7 @@ pub fn add_defaults(builder: &mut ScenarioBuilder, has_full_state: bool) -> Resu
         };
 
         let writers = case.writers().len();
-        let keys = cluster_keys.div_ceil(writers).clamp(KEYS_PER_NODE_MIN, KEYS_PER_NODE_MAX);
+        let keys = cluster_keys.div_ceil(writers).clamp(MIN_KEYS_PER_NODE, MAX_KEYS_PER_NODE);
         if writers < case.cluster.nodes {
             builder.default_to(key::OWNERS, Owners::Writers)?;
         }

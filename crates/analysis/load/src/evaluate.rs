@@ -12,13 +12,13 @@ use rumormill_results::{
 use crate::search::NextStep;
 
 /// The fraction of deliveries that must arrive for a step to pass. A rejected write arrives nowhere.
-const ARRIVED_MIN: f64 = 0.99;
+const MIN_ARRIVED: f64 = 0.99;
 
 /// The maximum fraction of writes that the generator may drop in a passing step.
-const DROPPED_MAX: f64 = 0.01;
+const MAX_DROPPED: f64 = 0.01;
 
 /// The maximum fraction of deliveries that may be superseded in a passing step.
-const SUPERSEDED_MAX: f64 = 0.05;
+const MAX_SUPERSEDED: f64 = 0.05;
 
 /// Below this utilization, a resource can't be the cause of a backlog.
 const RELAXED_UTILIZATION: f64 = 0.5;
@@ -142,16 +142,16 @@ pub(crate) fn failures(
         failures
             .push(StepFailure::Backlog { delivered_per_second: result.metrics.or_zero(metric::DELIVERED) });
     }
-    if arrived_fraction < ARRIVED_MIN {
+    if arrived_fraction < MIN_ARRIVED {
         failures.push(StepFailure::Missing { arrived_fraction });
-    } else if arrived_fraction * (1.0 - rejected_fraction) < ARRIVED_MIN {
+    } else if arrived_fraction * (1.0 - rejected_fraction) < MIN_ARRIVED {
         failures.push(StepFailure::Rejected { fraction: rejected_fraction });
     }
     let writes = result.metrics.count(metric::DROPPED_WRITES) + result.metrics.count(metric::UNISSUED_WRITES);
-    if writes as f64 > step.rate * result.conditions.measured_seconds * DROPPED_MAX {
+    if writes as f64 > step.rate * result.conditions.measured_seconds * MAX_DROPPED {
         failures.push(StepFailure::GeneratorBehind { writes });
     }
-    if superseded_fraction > SUPERSEDED_MAX {
+    if superseded_fraction > MAX_SUPERSEDED {
         failures.push(StepFailure::Superseded { fraction: superseded_fraction });
     }
     if kind == SubjectKind::Library

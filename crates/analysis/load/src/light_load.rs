@@ -6,11 +6,11 @@ use rumormill_results::{MetricGroup, Run, Statistic, Threshold, metric};
 
 use crate::{
     defaults::FIRST_RATE,
-    plan::LATENCIES_MIN,
+    plan::MIN_LATENCIES,
     search::{NextStep, StepLength, rounded},
 };
 
-const LIMIT_MIN_SECONDS: f64 = 1.0;
+const MIN_LIMIT_SECONDS: f64 = 1.0;
 
 /// The limit as a multiple of the p99 at a light load.
 const LIMIT_FACTOR: f64 = 2.0;
@@ -19,7 +19,7 @@ const LIMIT_FACTOR: f64 = 2.0;
 const FAST: Duration = Duration::from_millis(250);
 
 /// A load isn't light if it uses more of a link or a CPU, because queueing then makes the p99 depend on the seed.
-const UTILIZATION_MAX: f64 = 0.33;
+const MAX_UTILIZATION: f64 = 0.33;
 /// A rate that fails is divided by this, until it is below 1 write/s.
 const BACKOFF_FACTOR: f64 = 4.0;
 
@@ -41,7 +41,7 @@ impl LightLoad {
             next: Some(NextStep { rate: FIRST_RATE.min(max_rate), length: StepLength::Short, repetition: 0 }),
             latency: None,
             own_limit_seconds: None,
-            limit_seconds: (!has_own_limit).then_some(LIMIT_MIN_SECONDS),
+            limit_seconds: (!has_own_limit).then_some(MIN_LIMIT_SECONDS),
         }
     }
 
@@ -58,7 +58,7 @@ impl LightLoad {
 
         // A slow protocol can seem to fall behind in a step that is too short for it.
         let is_overloaded =
-            !has_kept_up && run.conditions.measured_seconds >= p99.number * f64::from(LATENCIES_MIN);
+            !has_kept_up && run.conditions.measured_seconds >= p99.number * f64::from(MIN_LATENCIES);
         let needs_longer_step =
             step.length == StepLength::Short && Self::is_slow(run) && self.limit_seconds.is_some();
         let lighter =
@@ -79,7 +79,7 @@ impl LightLoad {
     fn is_raised_by_queueing(&self, run: &Run, p99_seconds: f64) -> bool {
         let resources = [metric::UPLINK, metric::DOWNLINK, metric::NODE_CPU];
         self.limit_seconds.is_some_and(|limit| LIMIT_FACTOR * p99_seconds > limit)
-            && resources.into_iter().any(|resource| run.metrics.or_zero(resource) > UTILIZATION_MAX)
+            && resources.into_iter().any(|resource| run.metrics.or_zero(resource) > MAX_UTILIZATION)
     }
 
     pub(crate) fn raise_limit(&mut self, seconds: f64) {

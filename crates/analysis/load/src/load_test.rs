@@ -3,9 +3,9 @@
 use rumormill_coordinator::{Registry, Variant};
 use rumormill_protocol::{Error, Features};
 use rumormill_results::{MetricGroup, Origin, Threshold, format::write_rate, metric};
-use rumormill_scenario::{Setting, WRITES_PER_SECOND_MAX, changed_settings, key};
+use rumormill_scenario::{MAX_WRITES_PER_SECOND, Setting, changed_settings, key};
 
-use crate::{light_load::limits_convergence, plan::changes_cluster, search::RATE_MIN};
+use crate::{light_load::limits_convergence, plan::changes_cluster, search::MIN_RATE};
 
 /// Settings that the search replaces, and so are omitted from the result.
 const UNLISTED_SETTINGS: [&str; 3] = [key::CRASH_ROUND.path, key::WRITES_PER_SECOND.path, key::WARM_UP.path];
@@ -52,14 +52,14 @@ impl LoadTest<'_> {
         } else if (case.unsupported() | case.skipped()).contains(Features::DELETES) {
             let problem = format!("is set, but `{}` does not support deletes", case.protocol);
             Error::conflict("workload.delete_fraction", problem, "set it to 0, or choose another protocol")
-        } else if first_rate < RATE_MIN {
+        } else if first_rate < MIN_RATE {
             Error::input(format!("invalid value {first_rate} for `--rate`"))
-                .hint(format!("expected at least {RATE_MIN}, so that each step has enough writes"))
-        } else if !(first_rate..=WRITES_PER_SECOND_MAX).contains(&max_rate) {
+                .hint(format!("expected at least {MIN_RATE}, so that each step has enough writes"))
+        } else if !(first_rate..=MAX_WRITES_PER_SECOND).contains(&max_rate) {
             Error::input(format!("invalid value {} for `--max-rate`", write_rate(max_rate))).hint(format!(
                 "expected a rate between {} (`--rate`) and {}",
                 write_rate(first_rate),
-                write_rate(WRITES_PER_SECOND_MAX)
+                write_rate(MAX_WRITES_PER_SECOND)
             ))
         } else if !changes_cluster(case)
             && let Some(threshold) = self.thresholds.iter().find(needs_fault)
@@ -98,7 +98,7 @@ impl LoadTest<'_> {
     }
 
     pub(crate) fn last_rate(&self) -> f64 {
-        self.max_rate.unwrap_or(WRITES_PER_SECOND_MAX)
+        self.max_rate.unwrap_or(MAX_WRITES_PER_SECOND)
     }
 }
 

@@ -11,23 +11,23 @@ use crate::{
 };
 
 /// The minimum warm-up per step. Within these bounds, the warm-up matches the convergence latency.
-const WARM_UP_MIN: Duration = Duration::from_secs(1);
-const WARM_UP_MAX: Duration = Duration::from_secs(30);
+const MIN_WARM_UP: Duration = Duration::from_secs(1);
+const MAX_WARM_UP: Duration = Duration::from_secs(30);
 
 /// Agents can't restart a warm-up that the first writes overloaded, so theirs has to outlast the backlog.
 const AGENT_WARM_UP: Duration = Duration::from_secs(10);
 /// The shortest measured phase of a step, unless the long step is shorter.
-const MEASURE_MIN: Duration = Duration::from_secs(3);
+const MIN_MEASURE: Duration = Duration::from_secs(3);
 
 /// The number of writes that even the shortest measured phase should cover.
-const WRITES_MIN: f64 = 10.0;
+const MIN_WRITES: f64 = 10.0;
 /// The minimum measured phase, as a multiple of the convergence latency.
-pub(crate) const LATENCIES_MIN: u32 = 3;
+pub(crate) const MIN_LATENCIES: u32 = 3;
 
 /// A long step is extended until it has this number of writes.
 const LONG_WRITES: f64 = 1_000.0;
 /// The limit of that extension. The scenario can still request a longer step.
-const LONG_MAX: Duration = Duration::from_secs(120);
+const MAX_LONG_STEP: Duration = Duration::from_secs(120);
 
 /// A simulated long step has this many writes, however long they take. Otherwise, a protocol that loses a few
 /// percent at any load would pass once the rate is low enough to hide them. By the rule of three, 300 writes
@@ -39,7 +39,7 @@ pub(crate) const CONCLUSIVE_WRITES: f64 = 300.0;
 const LONG_DELIVERIES: f64 = 90_000.0;
 
 /// The minimum cluster size assumed when converting [`LONG_DELIVERIES`] into writes.
-const ASSUMED_NODES_MIN: usize = 10;
+const MIN_ASSUMED_NODES: usize = 10;
 
 /// A medium step aims for the requested duration and [`LONG_DELIVERIES`], both divided by this.
 const MEDIUM_DIVISOR: u64 = 3;
@@ -78,7 +78,7 @@ impl StepPlan {
 
     fn configure(&self, step: &mut Scenario, next_step: NextStep, latency: Option<Duration>) {
         let whole_seconds = latency.unwrap_or_default().as_secs_f64().ceil();
-        let settling = Duration::from_secs_f64(whole_seconds).clamp(WARM_UP_MIN, WARM_UP_MAX);
+        let settling = Duration::from_secs_f64(whole_seconds).clamp(MIN_WARM_UP, MAX_WARM_UP);
 
         if !next_step.is_long() {
             remove_events(step);
@@ -88,15 +88,15 @@ impl StepPlan {
         step.phases.measure = self.measured_time(next_step, settling);
         if let Some(latency) = latency.filter(|_| !next_step.is_long() || !has_events(&self.case)) {
             // Waiting for a backlog wouldn't make an overloaded step pass.
-            let recovery = if self.is_simulated { Phases::FULL_COOL_DOWN_MIN / 2 } else { RECOVERY };
-            step.phases.cool_down = recovery.max(latency * LATENCIES_MIN).min(step.phases.cool_down);
+            let recovery = if self.is_simulated { Phases::MIN_FULL_COOL_DOWN / 2 } else { RECOVERY };
+            step.phases.cool_down = recovery.max(latency * MIN_LATENCIES).min(step.phases.cool_down);
         }
 
         // A tree floods every link with its first writes, so simulated links get those at a low rate. Slower protocols
         // need the full rate to reach their steady state, and so does the batching of real nodes.
         let is_periodic = step.subject().sync.is_some_and(|sync| sync.interval.is_some());
         step.workload.writes_per_second = next_step.rate;
-        if next_step.rate > FIRST_RATE && settling == WARM_UP_MIN && !is_periodic {
+        if next_step.rate > FIRST_RATE && settling == MIN_WARM_UP && !is_periodic {
             if self.is_simulated {
                 step.workload.writes_per_second = FIRST_RATE;
                 step.stages = vec![WriteStage::constant(step.phases.measure, next_step.rate)];
@@ -110,10 +110,10 @@ impl StepPlan {
         let requested_duration = self.case.phases.measure;
         let time_for = |writes: f64| {
             let seconds = (writes / next_step.rate).ceil();
-            Duration::from_secs_f64(seconds.min(LONG_MAX.as_secs_f64()))
+            Duration::from_secs_f64(seconds.min(MAX_LONG_STEP.as_secs_f64()))
         };
         let cheap_writes = if self.is_simulated {
-            LONG_DELIVERIES / self.case.cluster.nodes.max(ASSUMED_NODES_MIN) as f64
+            LONG_DELIVERIES / self.case.cluster.nodes.max(MIN_ASSUMED_NODES) as f64
         } else {
             0.0
         };
@@ -138,7 +138,7 @@ impl StepPlan {
                 .max(time_for(cheap_writes / MEDIUM_DIVISOR as f64)),
             StepLength::Short => time_for(cheap_writes / SHORT_DIVISOR),
         };
-        let duration_min = MEASURE_MIN.max(time_for(WRITES_MIN)).max(latency * LATENCIES_MIN);
+        let duration_min = MIN_MEASURE.max(time_for(MIN_WRITES)).max(latency * MIN_LATENCIES);
         target_duration.max(duration_min).min(long_duration)
     }
 }

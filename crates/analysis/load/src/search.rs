@@ -29,11 +29,11 @@ const SEEDS: usize = 3;
 const CONFIRMATION_FACTOR: f64 = 1.25;
 
 /// The lowest supported rate, in writes per second. At this rate, a short step has only six writes.
-pub(crate) const RATE_MIN: f64 = 0.05;
+pub(crate) const MIN_RATE: f64 = 0.05;
 
 /// Bounds on the rate increase per ramp-up step. The minimum takes two bisections to reach [`PRECISION`].
-const RAMP_FACTOR_MIN: f64 = 1.4;
-const RAMP_FACTOR_MAX: f64 = 4.0;
+const MIN_RAMP_FACTOR: f64 = 1.4;
+const MAX_RAMP_FACTOR: f64 = 4.0;
 
 /// The rate increase per ramp-up step when no utilization is known.
 const RAMP_FACTOR_DEFAULT: f64 = 2.0;
@@ -125,7 +125,7 @@ impl RateSearch {
             (Some(last), None) if last.step.rate >= self.max_rate => (self.max_rate, StepLength::Long),
             (Some(last), None) => {
                 let factor = last.peak_utilization.map_or(RAMP_FACTOR_DEFAULT, |fraction| {
-                    (TARGET_UTILIZATION / fraction).clamp(RAMP_FACTOR_MIN, RAMP_FACTOR_MAX)
+                    (TARGET_UTILIZATION / fraction).clamp(MIN_RAMP_FACTOR, MAX_RAMP_FACTOR)
                 });
                 (rounded(last.step.rate * factor).min(self.max_rate), StepLength::Short)
             }
@@ -186,7 +186,7 @@ impl RateSearch {
     fn candidate(&self) -> Option<f64> {
         let confirmed = self.highest_confirmed()?;
         let needs_margin = self.is_simulated && self.lowest_failed().is_some();
-        Some(if needs_margin { rounded(confirmed * self.margin).max(RATE_MIN) } else { confirmed })
+        Some(if needs_margin { rounded(confirmed * self.margin).max(MIN_RATE) } else { confirmed })
     }
 
     fn long_passes(&self, rate: f64) -> usize {
@@ -221,7 +221,7 @@ impl RateSearch {
                 && tried.peak_utilization.is_some_and(|fraction| fraction >= MARGINAL_UTILIZATION))
         });
         let closer = passed
-            .map_or_else(|| self.below(failed, 1.0 / RAMP_FACTOR_MAX), |passed| between(passed, failed));
+            .map_or_else(|| self.below(failed, 1.0 / MAX_RAMP_FACTOR), |passed| between(passed, failed));
 
         let unproven = passed.filter(|passed| self.at(*passed).all(is_short));
 
@@ -249,7 +249,7 @@ impl RateSearch {
     /// write/s, or a tenth of the starting or lowest passing rate if that is less.
     fn below(&self, failed: f64, fraction: f64) -> Option<f64> {
         let passed = self.tried.iter().filter(|tried| tried.has_passed).map(|tried| tried.step.rate);
-        let lowest = rounded(passed.fold(self.first_rate, f64::min) / 10.0).clamp(RATE_MIN, 1.0);
+        let lowest = rounded(passed.fold(self.first_rate, f64::min) / 10.0).clamp(MIN_RATE, 1.0);
         (failed > lowest)
             .then(|| to_two_digits(failed * fraction + ROUNDING_TOLERANCE, f64::floor).max(lowest))
     }

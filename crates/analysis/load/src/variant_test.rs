@@ -18,7 +18,7 @@ use crate::{
 };
 
 /// The maximum number of disturbed steps to repeat, since a busy machine would disturb all of them.
-const RETRIES_MAX: usize = 4;
+const MAX_RETRIES: usize = 4;
 
 /// A rate is tried only if this multiple of it would fit in memory. That leaves room for the backlog of an
 /// overloaded step, and for the diagnosis, which runs at a higher rate.
@@ -198,7 +198,7 @@ impl<'a> VariantTest<'a> {
     fn is_worth_repeating(&mut self, failed: &Run) -> bool {
         let Some(reason) = invalidated_by(failed) else { return false };
         self.disturbances.push(reason);
-        self.disturbances.len() <= RETRIES_MAX
+        self.disturbances.len() <= MAX_RETRIES
     }
 
     /// What a step must meet, including the default limit.
@@ -232,7 +232,7 @@ impl<'a> VariantTest<'a> {
         let ending = if self.has_failed { Problem::run_failed() } else { Problem::interrupted() };
         let steps = self.disturbances.len();
         let disturbed = self.disturbances.last().map(|reason| {
-            let repeated = steps.min(RETRIES_MAX);
+            let repeated = steps.min(MAX_RETRIES);
             let text = format!(
                 "The machine affected {steps} of the failed steps ({repeated} retried). {reason} Stop \
                  other programs and rerun."

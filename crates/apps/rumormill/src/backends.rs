@@ -16,7 +16,7 @@ use rumormill_fleet::Processes;
 use rumormill_local::{Capacity, Local};
 use rumormill_node::SyncStrategy;
 use rumormill_protocol::Error;
-use rumormill_scenario::{BackendKind, Case, REAL_FULL_STATE_NODES_MAX, ScenarioBuilder, key};
+use rumormill_scenario::{BackendKind, Case, MAX_REAL_FULL_STATE_NODES, ScenarioBuilder, key};
 use rumormill_sim::Sim;
 
 use crate::{
@@ -60,7 +60,7 @@ pub(crate) fn simulate_if_large(case: &mut ScenarioBuilder) -> Result<(), Error>
     let mut strategies =
         own.chain(case.values_of(key::SYNC.path)).filter_map(|name| SyncStrategy::named(&name));
     if strategies.any(SyncStrategy::sends_full_state)
-        && case.clone().finish()?.total_nodes() > REAL_FULL_STATE_NODES_MAX
+        && case.clone().finish()?.total_nodes() > MAX_REAL_FULL_STATE_NODES
     {
         case.assign(key::ON, BackendKind::Sim)?;
     }

@@ -25,10 +25,10 @@ pub(crate) use scenario::{ScenarioOptions, Source, new_builder, set_if_given};
 const SIM_HEADING: &str = "Simulator";
 
 /// The largest value of --processes.
-const PROCESSES_MAX: usize = 256;
+const MAX_PROCESSES: usize = 256;
 
 /// The largest value of --threads and --jobs.
-const THREADS_MAX: usize = 1024;
+const MAX_THREADS: usize = 1024;
 
 /// Where and how the nodes run.
 #[derive(Debug, Default, Args)]
@@ -48,7 +48,7 @@ pub(crate) struct BackendOptions {
     #[arg(long, hide_short_help = true, value_name = "real|stepped")]
     pub(crate) clock: Option<String>,
     /// Split local nodes across this many processes [default: 1]
-    #[arg(long, hide_short_help = true, value_name = "P", value_parser = count_up_to(PROCESSES_MAX))]
+    #[arg(long, hide_short_help = true, value_name = "P", value_parser = count_up_to(MAX_PROCESSES))]
     pub(crate) processes: Option<usize>,
     /// Run even if this machine looks too slow, or too short of memory for a simulation
     #[arg(long, hide_short_help = true)]
@@ -67,7 +67,7 @@ pub(crate) struct BackendOptions {
         hide_short_help = true,
         value_name = "N",
         help_heading = SIM_HEADING,
-        value_parser = count_up_to(THREADS_MAX)
+        value_parser = count_up_to(MAX_THREADS)
     )]
     pub(crate) threads: Option<usize>,
     #[command(flatten)]
@@ -89,7 +89,7 @@ impl BackendOptions {
 pub(crate) struct JobsOption {
     /// Number of simulated or stepped runs to execute in parallel [default: one per core, fewer if memory is
     /// short]
-    #[arg(short, long, hide_short_help = true, value_name = "N", value_parser = count_up_to(THREADS_MAX))]
+    #[arg(short, long, hide_short_help = true, value_name = "N", value_parser = count_up_to(MAX_THREADS))]
     pub(crate) jobs: Option<usize>,
 }
 

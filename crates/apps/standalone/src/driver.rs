@@ -16,7 +16,7 @@ use crate::{
 };
 
 /// Limit on the total size of a node's own values, which every peer holds in memory too.
-const OWN_VALUE_BYTES_MAX: usize = 8 << 20;
+const MAX_OWN_VALUE_BYTES: usize = 8 << 20;
 
 /// How long after its last write a node puts off leaving, so that the write gets a few rounds to spread.
 const LEAVE_DRAIN: Duration = Duration::from_secs(3);
@@ -174,12 +174,12 @@ impl Driver {
     /// Checks that a new value for `key` fits the quota, or is no larger than the old one.
     fn reserve(&mut self, key: &str, value_bytes: usize) -> Result<(), WriteError> {
         let me = self.host.me;
-        if self.own_bytes_bound + value_bytes > OWN_VALUE_BYTES_MAX {
+        if self.own_bytes_bound + value_bytes > MAX_OWN_VALUE_BYTES {
             self.own_bytes_bound = self.node.view().stored_bytes(me).unwrap_or(0);
         }
         self.own_bytes_bound += value_bytes;
 
-        let bytes_to_free = self.own_bytes_bound.saturating_sub(OWN_VALUE_BYTES_MAX).min(value_bytes);
+        let bytes_to_free = self.own_bytes_bound.saturating_sub(MAX_OWN_VALUE_BYTES).min(value_bytes);
         if bytes_to_free > 0 && self.node.view().value(me, key).is_none_or(|old| old.len() < bytes_to_free) {
             return Err(WriteError::Full);
         }
@@ -234,7 +234,7 @@ impl Driver {
                         return Err(Error::GenerationReused(generation));
                     }
                     // Make the next write count the recovered values.
-                    self.own_bytes_bound = OWN_VALUE_BYTES_MAX;
+                    self.own_bytes_bound = MAX_OWN_VALUE_BYTES;
                 }
                 log_write(dot);
                 if self.events.receiver_count() > 0

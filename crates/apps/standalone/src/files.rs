@@ -17,7 +17,7 @@ use tempfile::NamedTempFile;
 use crate::Error;
 
 /// Both files are a single short line, so anything longer is invalid.
-const READ_BYTES_MAX: u64 = 1024;
+const MAX_READ_BYTES: u64 = 1024;
 
 /// A data directory, which stays locked until this is dropped.
 pub(crate) struct DataDir {
@@ -87,7 +87,7 @@ fn parse_key(text: &str) -> Option<ClusterKey> {
 /// Returns a file's trimmed contents, or `None` if it doesn't exist.
 fn read(path: &Path) -> Result<Option<String>, Error> {
     let mut bytes = Vec::new();
-    match File::open(path).and_then(|file| file.take(READ_BYTES_MAX).read_to_end(&mut bytes)) {
+    match File::open(path).and_then(|file| file.take(MAX_READ_BYTES).read_to_end(&mut bytes)) {
         Ok(_) => Ok(Some(String::from_utf8_lossy(&bytes).trim().to_owned())),
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
         Err(error) => Err(Error::failed_to(format!("read {}", path.display()))(error)),
@@ -109,13 +109,13 @@ fn write(path: &Path, line: &str, persist: impl FnOnce(NamedTempFile) -> io::Res
 }
 
 pub(crate) fn read_dictionary(path: &Path) -> Result<Dictionary, Error> {
-    const BYTES_MAX: usize = 1 << 20;
+    const MAX_BYTES: usize = 1 << 20;
 
     let mut bytes = Vec::new();
     let length = File::open(path)
-        .and_then(|file| file.take(BYTES_MAX as u64 + 1).read_to_end(&mut bytes))
+        .and_then(|file| file.take(MAX_BYTES as u64 + 1).read_to_end(&mut bytes))
         .map_err(Error::failed_to(format!("read {}", path.display())))?;
     Dictionary::new(bytes)
-        .filter(|_| length <= BYTES_MAX)
+        .filter(|_| length <= MAX_BYTES)
         .ok_or_else(|| Error::InvalidDictionary(path.to_owned()))
 }

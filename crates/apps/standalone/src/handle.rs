@@ -18,8 +18,8 @@ use crate::{
     state,
 };
 
-const QUEUED_CALLS_MAX: usize = 64;
-const QUEUED_EVENTS_MAX: usize = 1024;
+const MAX_QUEUED_CALLS: usize = 64;
+const MAX_QUEUED_EVENTS: usize = 1024;
 
 /// A handle to a running node, which is cheap to clone.
 ///
@@ -48,7 +48,7 @@ impl Node {
         }
 
         let seeds = host.seeds.clone();
-        let events = broadcast::Sender::new(QUEUED_EVENTS_MAX);
+        let events = broadcast::Sender::new(MAX_QUEUED_EVENTS);
         let mut driver = Driver::new(host, events.clone());
         let needs_generation = last_generation.is_none() && !options.join.is_empty();
         if !needs_generation {
@@ -64,7 +64,7 @@ impl Node {
             is_alone: driver.is_alone.subscribe(),
         };
 
-        let (calls, call_queue) = mpsc::channel(QUEUED_CALLS_MAX);
+        let (calls, call_queue) = mpsc::channel(MAX_QUEUED_CALLS);
         let (report_outcome, outcome) = watch::channel(None);
         let address = driver.node.address();
         let health = driver.host.guard.health.subscribe();

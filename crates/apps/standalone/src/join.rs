@@ -15,8 +15,8 @@ use tokio::{
 use crate::{host::random, seeds::Seeds};
 
 /// The retry delay while this node has no peers.
-const RETRY_DELAY_MIN: Duration = Duration::from_millis(500);
-const RETRY_DELAY_MAX: Duration = Duration::from_secs(30);
+const MIN_RETRY_DELAY: Duration = Duration::from_millis(500);
+const MAX_RETRY_DELAY: Duration = Duration::from_secs(30);
 
 /// If the seeds may not know our last generation, we skip one to two times this many. Reusing a generation
 /// would lose writes silently, whereas guessing too low stops the node with an error.
@@ -93,7 +93,7 @@ impl Joiner {
                      have lost their directories, restart one of them with `--new-cluster`"
                 );
             }
-            sleep(RETRY_DELAY_MIN).await;
+            sleep(MIN_RETRY_DELAY).await;
         }
     }
 
@@ -101,16 +101,16 @@ impl Joiner {
     /// starts late is still worth finding, because it may have formed a separate cluster.
     async fn follow(mut self, name: String) {
         let mut log = ProblemLog::default();
-        let mut delay = RETRY_DELAY_MIN;
+        let mut delay = MIN_RETRY_DELAY;
         loop {
             let lookup = self.seeds.look_up(&name).await;
             let _ = self.discoveries.send(Discovery::Seeds(lookup.contacts)).await;
             let wait = if lookup.problems.is_empty() { Duration::MAX } else { delay };
             log.update(&name, lookup.problems);
 
-            sleep(RETRY_DELAY_MIN).await;
+            sleep(MIN_RETRY_DELAY).await;
             let is_alone = timeout(wait, self.is_alone.wait_for(|&is_alone| is_alone)).await.is_ok();
-            delay = if is_alone { RETRY_DELAY_MIN } else { RETRY_DELAY_MAX.min(2 * delay) };
+            delay = if is_alone { MIN_RETRY_DELAY } else { MAX_RETRY_DELAY.min(2 * delay) };
         }
     }
 }

@@ -27,7 +27,7 @@ const QUERY_TIMEOUT: Duration = Duration::from_secs(10);
 const QUERY_RETRY_DELAY: Duration = Duration::from_millis(500);
 
 /// Maximum number of addresses used per DNS name.
-const ADDRESSES_PER_NAME_MAX: usize = 16;
+const MAX_ADDRESSES_PER_NAME: usize = 16;
 
 pub(crate) const INCOMPATIBLE: &str = "it has a different compression dictionary or wire version";
 
@@ -97,7 +97,7 @@ impl Seeds {
 
     async fn resolve(&self, name: &str) -> io::Result<BTreeSet<SocketAddr>> {
         let usable = lookup_host(name).await?.filter(|address| address.is_ipv4() == self.bind.is_ipv4());
-        let addresses: BTreeSet<_> = usable.take(ADDRESSES_PER_NAME_MAX).collect();
+        let addresses: BTreeSet<_> = usable.take(MAX_ADDRESSES_PER_NAME).collect();
         if addresses.is_empty() {
             return Err(io::Error::other("it doesn't use the same IP version as this node"));
         }

@@ -16,13 +16,13 @@ const PROVEN_DRIFT_FACTOR: u64 = 2;
 const DRIFT_DECAY_PARTS: u64 = 64;
 
 /// Smaller offset changes are attributed to drift rather than to a stopped clock.
-const JUMP_NS_MIN: u64 = 100_000_000;
+const MIN_JUMP_NS: u64 = 100_000_000;
 
 /// Slower pings are too imprecise to detect jumps or drift.
-const USABLE_ROUND_TRIP_NS_MAX: u64 = 400_000_000;
+const MAX_USABLE_ROUND_TRIP_NS: u64 = 400_000_000;
 
 /// About one minute of pings.
-const SAMPLES_MAX: usize = 256;
+const MAX_SAMPLES: usize = 256;
 
 /// Estimates the offset of a remote clock from pings.
 ///
@@ -67,19 +67,19 @@ impl OffsetEstimator {
         let offset_ns = theirs_ns.wrapping_sub(at_ns).cast_signed();
         let round_trip_ns = received_ns - sent_ns;
 
-        if round_trip_ns <= USABLE_ROUND_TRIP_NS_MAX
+        if round_trip_ns <= MAX_USABLE_ROUND_TRIP_NS
             && let Some(known) = self.estimate(at_ns)
         {
             let jump_ns = offset_ns.abs_diff(known.offset_ns);
             // The round trips and the drift cannot explain this difference, so a clock has stopped.
-            if jump_ns > JUMP_NS_MIN.max(known.uncertainty_ns + round_trip_ns.div_ceil(2)) {
+            if jump_ns > MIN_JUMP_NS.max(known.uncertainty_ns + round_trip_ns.div_ceil(2)) {
                 let began = Time(self.samples.back().map_or(at_ns, |last| last.at_ns));
                 self.jumps.record(Stall { began, lasted: Duration::from_nanos(jump_ns) });
                 self.samples.clear();
             }
         }
 
-        if round_trip_ns <= USABLE_ROUND_TRIP_NS_MAX {
+        if round_trip_ns <= MAX_USABLE_ROUND_TRIP_NS {
             let drifts = self.samples.iter().map(|earlier| {
                 let unexplained_ns = offset_ns
                     .abs_diff(earlier.offset_ns)
@@ -91,7 +91,7 @@ impl OffsetEstimator {
             self.proven_drift_ppm = drifts.fold(faded_ppm, u64::max).min(1_000_000);
         }
 
-        if self.samples.len() == SAMPLES_MAX {
+        if self.samples.len() == MAX_SAMPLES {
             self.samples.pop_front();
         }
         self.samples.push_back(PingSample { at_ns, offset_ns, round_trip_ns });
@@ -143,7 +143,7 @@ mod tests {
             let truth = (theirs(now) - now).cast_signed();
             assert!(truth.abs_diff(estimate.offset_ns) <= estimate.uncertainty_ns, "{ping}: {estimate:?}");
         }
-        assert_eq!(clock.len(), SAMPLES_MAX);
+        assert_eq!(clock.len(), MAX_SAMPLES);
     }
 
     #[test]

@@ -21,7 +21,7 @@ use std::{
 use link::AgentHandle;
 use queries::{QueryPurpose, SampleTimes};
 use rumormill_coordinator::{
-    Action, Cluster, CounterSnapshot, Inspection, Interrupted, OUTAGE_MAX, ProgressSample, RemoteCluster,
+    Action, Cluster, CounterSnapshot, Inspection, Interrupted, MAX_OUTAGE, ProgressSample, RemoteCluster,
     StateQuery, StateReport, TimedEvent, TransportSetup,
 };
 use rumormill_protocol::{Error, IpVersion, NodeId, Time};
@@ -35,7 +35,7 @@ use crate::{
 };
 
 /// Idle timeout after an interrupt. It can be short because even a busy agent answers pings.
-const SILENCE_MAX_INTERRUPTED: Duration = Duration::from_secs(1);
+const MAX_SILENCE_WHEN_INTERRUPTED: Duration = Duration::from_secs(1);
 
 const INTERRUPTED_RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -81,8 +81,8 @@ impl WaitPolicy {
 
     fn idle_timeout(&self) -> Duration {
         match ((self.interrupted)(), self.is_launched) {
-            (false, _) => OUTAGE_MAX,
-            (true, true) => SILENCE_MAX_INTERRUPTED,
+            (false, _) => MAX_OUTAGE,
+            (true, true) => MAX_SILENCE_WHEN_INTERRUPTED,
             (true, false) => Duration::ZERO,
         }
     }

@@ -8,7 +8,7 @@ use rumormill_protocol::Time;
 use crate::encoding::EncodedReport;
 
 /// The memory limit of a queue. It normally holds about 200 ms of events.
-const BYTES_MAX: usize = 256 << 20;
+const MAX_BYTES: usize = 256 << 20;
 
 /// One agent's decoded events, with times on the run clock.
 #[derive(Debug)]
@@ -65,7 +65,7 @@ impl EventQueue {
     }
 
     fn is_full(&self) -> bool {
-        size_of_val(&self.events[..]) + self.batch_bytes >= BYTES_MAX
+        size_of_val(&self.events[..]) + self.batch_bytes >= MAX_BYTES
     }
 }
 

@@ -10,15 +10,15 @@ use rumormill_protocol::Error;
 use serde::{Serialize, de::DeserializeOwned};
 
 /// Maximum length of a message. The longest one is an inspection of thousands of nodes.
-const BYTES_MAX: usize = 64 << 20;
+const MAX_BYTES: usize = 64 << 20;
 
 const LENGTH_BYTES: usize = 4;
 
 /// Maximum length of a line before the first message. Longer lines are split.
-pub(crate) const LINE_BYTES_MAX: u64 = 4 << 10;
+pub(crate) const MAX_LINE_BYTES: u64 = 4 << 10;
 
 /// Maximum number of lines before the first message.
-const LINES_MAX: usize = 1_000;
+const MAX_LINES: usize = 1_000;
 
 /// Prefix of an agent's first line, followed by its version.
 const OPENING: &str = "\0rumormill agent: ";
@@ -28,7 +28,7 @@ const LINE_END: u8 = b'\n';
 pub(crate) fn write(stream: &mut impl Write, message: &impl Serialize) -> io::Result<()> {
     let mut bytes = postcard::to_extend(message, vec![0; LENGTH_BYTES]).map_err(invalid_data_error)?;
     let length = bytes.len() - LENGTH_BYTES;
-    if length > BYTES_MAX {
+    if length > MAX_BYTES {
         return Err(invalid_data_error(format!("{length} bytes exceed the size limit")));
     }
 
@@ -39,7 +39,7 @@ pub(crate) fn write(stream: &mut impl Write, message: &impl Serialize) -> io::Re
 }
 
 pub(crate) fn read<T: DeserializeOwned>(stream: &mut impl Read) -> io::Result<T> {
-    decode(&read_bytes(stream, BYTES_MAX)?)
+    decode(&read_bytes(stream, MAX_BYTES)?)
 }
 
 pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> io::Result<T> {
@@ -51,7 +51,7 @@ pub(crate) fn read_bytes(stream: &mut impl Read, bytes_max: usize) -> io::Result
     let mut length = [0; LENGTH_BYTES];
     stream.read_exact(&mut length).map_err(|_| eof_error())?;
     let length = u32::from_be_bytes(length) as usize;
-    if length > bytes_max.min(BYTES_MAX) {
+    if length > bytes_max.min(MAX_BYTES) {
         return Err(invalid_data_error("the length prefix exceeds the size limit"));
     }
 
@@ -84,9 +84,9 @@ pub(crate) fn read_marked_line(
     mark: &str,
     log: impl Fn(&str),
 ) -> Result<String, Error> {
-    for _ in 0..LINES_MAX {
+    for _ in 0..MAX_LINES {
         let mut line = Vec::new();
-        stream.by_ref().take(LINE_BYTES_MAX).read_until(LINE_END, &mut line)?;
+        stream.by_ref().take(MAX_LINE_BYTES).read_until(LINE_END, &mut line)?;
         if line.is_empty() {
             return Err(eof_error().into());
         }

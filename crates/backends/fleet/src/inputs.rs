@@ -4,7 +4,7 @@ use rumormill_protocol::{Error, Value};
 use rumormill_scenario::{Case, ScenarioBuilder, Trace, ValueFile};
 
 /// The most that valid files can amount to, including the encoding's overhead.
-pub(crate) const BYTES_MAX: usize = 2 * ValueFile::BYTES_MAX;
+pub(crate) const MAX_BYTES: usize = 2 * ValueFile::MAX_BYTES;
 
 /// Returns nothing if the scenario uses no file.
 pub(crate) fn encode(case: &Case) -> Vec<u8> {

@@ -12,7 +12,7 @@ use std::{
     sync::Arc,
 };
 
-use rumormill_coordinator::OUTAGE_MAX;
+use rumormill_coordinator::MAX_OUTAGE;
 use rumormill_protocol::Error;
 use rustix::io::Errno;
 use tracing::info;
@@ -110,7 +110,7 @@ const SSH_ALIVE_SECONDS: u64 = 10;
 
 fn ssh(agent: &[&str], host: &str, config: Option<&str>) -> AgentCommand {
     let interval = format!("-oServerAliveInterval={SSH_ALIVE_SECONDS}");
-    let count = format!("-oServerAliveCountMax={}", OUTAGE_MAX.as_secs() / SSH_ALIVE_SECONDS);
+    let count = format!("-oServerAliveCountMax={}", MAX_OUTAGE.as_secs() / SSH_ALIVE_SECONDS);
     let (destination, port) = split_port(host);
     let agent = line(agent.iter().copied());
 

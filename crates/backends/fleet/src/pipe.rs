@@ -14,7 +14,7 @@ use rumormill_protocol::Error;
 use rustix::process::{Pid, Signal, kill_process, kill_process_group};
 use tracing::debug;
 
-use crate::{frame::LINE_BYTES_MAX, spawn, upload::OwnExecutable};
+use crate::{frame::MAX_LINE_BYTES, spawn, upload::OwnExecutable};
 
 /// Grace period between SIGTERM and SIGKILL.
 const END_TIMEOUT: Duration = Duration::from_secs(5);
@@ -22,7 +22,7 @@ const END_TIMEOUT: Duration = Duration::from_secs(5);
 const EXIT_CHECK_INTERVAL: Duration = Duration::from_millis(5);
 
 /// The coordinator shows at most this much of a host's standard error.
-const LOG_BYTES_MAX: u64 = 16 << 20;
+const MAX_LOG_BYTES: u64 = 16 << 20;
 
 /// How to start one agent.
 pub struct AgentSpawner {
@@ -120,10 +120,10 @@ pub(crate) fn kill_group(child: &mut Child) {
 ///
 /// Returns the last line that is not a hint, because a failing agent prints its hints after the error.
 fn forward_stderr(mut stream: impl Read, log: impl Fn(&str)) -> String {
-    let mut shown = BufReader::new(stream.by_ref().take(LOG_BYTES_MAX));
+    let mut shown = BufReader::new(stream.by_ref().take(MAX_LOG_BYTES));
     let mut last = String::new();
     let mut line = Vec::new();
-    while let Ok(1..) = shown.by_ref().take(LINE_BYTES_MAX).read_until(b'\n', &mut line) {
+    while let Ok(1..) = shown.by_ref().take(MAX_LINE_BYTES).read_until(b'\n', &mut line) {
         // Trim the carriage return that ssh appends.
         let text = String::from_utf8_lossy(&line);
         let text = text.trim_end();

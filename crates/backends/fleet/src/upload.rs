@@ -30,7 +30,7 @@ const MARK: &str = "rumormill start: ";
 const INSTALL: &str = "install the same rumormill version on the host and pass `--agent-program PATH`";
 
 /// More concurrent uploads would only queue up on a slow uplink.
-const CONCURRENT_UPLOADS_MAX: usize = 4;
+const MAX_CONCURRENT_UPLOADS: usize = 4;
 
 /// Compresses the executable in a few seconds.
 const ZSTD_LEVEL: i32 = 12;
@@ -187,7 +187,7 @@ impl OwnExecutable {
 
     fn acquire_permit(&self) -> UploadPermit<'_> {
         let copies =
-            self.copy_ended.wait_while(lock(&self.copies), |copies| *copies >= CONCURRENT_UPLOADS_MAX);
+            self.copy_ended.wait_while(lock(&self.copies), |copies| *copies >= MAX_CONCURRENT_UPLOADS);
         *copies.unwrap_or_else(PoisonError::into_inner) += 1;
         UploadPermit(self)
     }

@@ -18,7 +18,7 @@ pub(crate) const RECEIVE_BATCH_SIZE: usize = if BATCH_SIZE < 16 { BATCH_SIZE } e
 const SLOT_BYTES: usize = 1 << 16;
 
 /// A batch must fit in a 64 kB UDP datagram.
-const GSO_SEGMENTS_MAX: usize = 48;
+const MAX_GSO_SEGMENTS: usize = 48;
 
 /// The bit that marks the long header of QUIC's handshake packets (RFC 9000, section 17.2).
 const LONG_HEADER: u8 = 0x80;
@@ -60,7 +60,7 @@ impl NodeSocket {
     /// GSO is only used on loopback, which reliably counts a batch as one packet. NICs vary.
     fn gso_segment_limit(&self, destination: SocketAddr) -> usize {
         let stays_on_host = destination.ip().is_loopback() || destination.ip() == self.address.ip();
-        if stays_on_host { self.offloads.max_gso_segments().min(GSO_SEGMENTS_MAX) } else { 1 }
+        if stays_on_host { self.offloads.max_gso_segments().min(MAX_GSO_SEGMENTS) } else { 1 }
     }
 }
 

@@ -33,11 +33,11 @@ const ENTRY_BYTES: f64 = 120.0;
 /// Memory per node for each slot in its table of writers.
 const WRITER_SLOT_BYTES: f64 = 9.0;
 /// That table has up to this many slots for each writer that the node has heard from.
-const SLOTS_PER_WRITER_MAX: f64 = 8.0;
+const MAX_SLOTS_PER_WRITER: f64 = 8.0;
 /// Memory per node for each applied write in its log.
 const APPLIED_BYTES: f64 = 10.0;
 /// The maximum number of writes in this log.
-const APPLIED_MAX: f64 = 8_192.0;
+const MAX_APPLIED: f64 = 8_192.0;
 
 /// CPU cost of sending and receiving a node's packet, as a multiple of [`PacketCost::small_seconds`]. It
 /// accounts for wakeups, QUIC, the protocol and cache misses.
@@ -108,11 +108,11 @@ fn state_bytes(case: &Case, processes: usize) -> f64 {
     let process_bytes = case.state_memory_bytes() + written_bytes + writes * ENTRY_BYTES;
 
     let joins = cluster.boot == Boot::Join || case.total_nodes() > cluster.nodes;
-    let writer_slots = if joins { nodes } else { (writes * SLOTS_PER_WRITER_MAX).min(nodes) };
+    let writer_slots = if joins { nodes } else { (writes * MAX_SLOTS_PER_WRITER).min(nodes) };
     let applied = if joins { writes + entries } else { writes };
     let member_bytes = if joins { Footprint::DISCOVERED_MEMBER_BYTES } else { 0.0 };
     let node_bytes =
-        writer_slots * WRITER_SLOT_BYTES + applied.min(APPLIED_MAX) * APPLIED_BYTES + nodes * member_bytes;
+        writer_slots * WRITER_SLOT_BYTES + applied.min(MAX_APPLIED) * APPLIED_BYTES + nodes * member_bytes;
 
     processes as f64 * process_bytes + nodes * node_bytes
 }

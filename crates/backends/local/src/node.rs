@@ -7,7 +7,7 @@ use rumormill_recorder::is_member;
 
 use crate::{
     port::NetworkPort,
-    shard_state::{EVENTS_MAX, ShardState},
+    shard_state::{MAX_EVENTS, ShardState},
 };
 
 /// A node with its socket. It exists for the whole run, and each restart creates a new [`QuicNode`].
@@ -192,7 +192,7 @@ impl LocalNode {
         }
 
         while let Some(event) = current.poll_event() {
-            assert!(shard.events.len() < EVENTS_MAX, "events are drained while the cluster runs");
+            assert!(shard.events.len() < MAX_EVENTS, "events are drained while the cluster runs");
             shard.events.push(TimedEvent { at: now, node, event });
         }
 

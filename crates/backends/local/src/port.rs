@@ -21,13 +21,13 @@ use crate::{
 
 /// Maximum receive batches per wakeup. Reading several lets one acknowledgment cover many packets, while the
 /// limit keeps a busy node from starving its shard.
-const BATCHES_MAX: usize = 64 / RECEIVE_BATCH_SIZE;
+const MAX_BATCHES: usize = 64 / RECEIVE_BATCH_SIZE;
 
 /// Upper bound on the packets in a socket buffer, given that the kernel charges at least 256 B for each.
-pub(crate) const BUFFERED_PACKETS_MAX: usize = 8_192;
+pub(crate) const MAX_BUFFERED_PACKETS: usize = 8_192;
 
 /// A blocked node queues at most this many outgoing packets (about 20 MB) and drops the rest.
-const HELD_MAX: usize = 16_384;
+const MAX_HELD: usize = 16_384;
 
 pub(crate) type NodeIdsByAddress = HashMap<SocketAddr, NodeId>;
 
@@ -130,7 +130,7 @@ impl NetworkPort {
         gso_batch: &mut GsoBatch,
     ) {
         if let Some(held) = &mut self.held {
-            if held.len() < HELD_MAX {
+            if held.len() < MAX_HELD {
                 held.push_back(QueuedPacket { destination, bytes: bytes.into() });
             } else {
                 self.egress.record_unsent(1, bytes.len());
@@ -209,7 +209,7 @@ impl NetworkPort {
 
     /// Whether a paused node has been fed as many packets as the largest socket buffer holds.
     pub(crate) const fn is_full(&self) -> bool {
-        matches!(&self.reader, ReceiveMode::FedByShard(packets) if packets.len() >= BUFFERED_PACKETS_MAX)
+        matches!(&self.reader, ReceiveMode::FedByShard(packets) if packets.len() >= MAX_BUFFERED_PACKETS)
     }
 
     /// Calls `deliver` with queued packets and their sources, and arranges a wakeup for any further ones.
@@ -240,7 +240,7 @@ impl NetworkPort {
         };
 
         let mut context = Context::from_waker(waker);
-        for _ in 0..BATCHES_MAX {
+        for _ in 0..MAX_BATCHES {
             let Poll::Ready(Ok(mut readiness)) = socket.poll_read_ready(&mut context) else { return };
             // A partial batch means that the socket is drained, which saves a system call.
             if !inbox.fill(&self.socket) {
@@ -258,7 +258,7 @@ impl NetworkPort {
         if let ReceiveMode::FedByShard(packets) = &mut self.reader {
             packets.clear();
         }
-        inbox.read(&self.socket, BUFFERED_PACKETS_MAX / RECEIVE_BATCH_SIZE, |source, _| {
+        inbox.read(&self.socket, MAX_BUFFERED_PACKETS / RECEIVE_BATCH_SIZE, |source, _| {
             if let Some(counter) = &mut self.counter
                 && let Some(&from) = self.node_ids.get(&source)
             {

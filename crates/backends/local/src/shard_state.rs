@@ -13,19 +13,19 @@ use crate::{
 };
 
 /// Maximum number of undrained events per shard.
-pub(crate) const EVENTS_MAX: usize = 1 << 25;
+pub(crate) const MAX_EVENTS: usize = 1 << 25;
 
 /// Maximum concurrent dials per shard. A handshake takes 0.5 ms of CPU time and times out after 3 s, so
 /// thousands at once would all time out and retry. Dials to dead nodes count too, although they cost no CPU
 /// time.
-const DIALS_MAX: usize = 128;
+const MAX_DIALS: usize = 128;
 
 /// Above this timer lag, dials are throttled further. Otherwise the lagging nodes get suspected, and the
 /// resulting gossip costs more than the handshakes.
 const LATENESS_THRESHOLD: Duration = Duration::from_millis(20);
 
 /// The dial limit while lagging. Nonzero, so that a slow machine can still boot.
-const DIALS_LATE_MAX: usize = 8;
+const MAX_DIALS_WHILE_LAGGING: usize = 8;
 
 /// Per-shard state, lent to whichever node is running.
 pub(crate) struct ShardState {
@@ -64,7 +64,7 @@ impl ShardState {
             inbox: ReceiveBuffers::new(),
             dialers: VecDeque::new(),
             dials: 0,
-            dials_max: DIALS_MAX,
+            dials_max: MAX_DIALS,
             lateness: Duration::ZERO,
         }
     }
@@ -77,7 +77,7 @@ impl ShardState {
 
     /// Whether another dial may start now.
     pub(crate) fn may_dial(&self) -> bool {
-        self.dials < if self.is_late() { DIALS_LATE_MAX } else { self.dials_max }
+        self.dials < if self.is_late() { MAX_DIALS_WHILE_LAGGING } else { self.dials_max }
     }
 
     /// Whether the most recent timer fired too late.
@@ -110,19 +110,19 @@ mod tests {
     #[test]
     fn a_lagging_shard_throttles_dials_without_stopping_them() {
         let mut shard = ShardState::new(None);
-        shard.count_dials(0, DIALS_LATE_MAX);
+        shard.count_dials(0, MAX_DIALS_WHILE_LAGGING);
         assert!(shard.may_dial());
 
         shard.record_lateness(LATENESS_THRESHOLD + Duration::from_millis(1));
         assert!(!shard.may_dial());
-        shard.count_dials(DIALS_LATE_MAX, DIALS_LATE_MAX - 1);
+        shard.count_dials(MAX_DIALS_WHILE_LAGGING, MAX_DIALS_WHILE_LAGGING - 1);
         assert!(shard.may_dial(), "some dials are still allowed");
-        shard.count_dials(DIALS_LATE_MAX - 1, DIALS_MAX - 1);
+        shard.count_dials(MAX_DIALS_WHILE_LAGGING - 1, MAX_DIALS - 1);
         assert!(!shard.may_dial());
 
         shard.record_lateness(LATENESS_THRESHOLD);
         assert!(shard.may_dial());
-        shard.count_dials(DIALS_MAX - 1, DIALS_MAX);
+        shard.count_dials(MAX_DIALS - 1, MAX_DIALS);
         assert!(!shard.may_dial());
     }
 }

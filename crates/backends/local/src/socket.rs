@@ -15,12 +15,12 @@ use socket2::{Domain, Protocol, SockAddr, Socket, Type};
 pub const BUFFER_BYTES: usize = 1 << 20;
 
 /// Nodes use 127.0.0.1 through 127.0.0.254, each with its own port space.
-const LAST_BYTE_MAX: u8 = 254;
+const MAX_LAST_BYTE: u8 = 254;
 
 /// Returns how many loopback addresses nodes can use. IPv6 has only `::1`.
 pub const fn addresses(ip: IpVersion) -> u8 {
     match ip {
-        IpVersion::V4 => LAST_BYTE_MAX,
+        IpVersion::V4 => MAX_LAST_BYTE,
         IpVersion::V6 => 1,
     }
 }
@@ -102,6 +102,6 @@ impl Binder {
 /// The next loopback address. Only IPv4 has several.
 fn next_loopback(address: IpAddr) -> Option<IpAddr> {
     let IpAddr::V4(address) = address else { return None };
-    let is_last = !address.is_loopback() || address.octets()[3] >= LAST_BYTE_MAX;
+    let is_last = !address.is_loopback() || address.octets()[3] >= MAX_LAST_BYTE;
     (!is_last).then(|| Ipv4Addr::from_bits(address.to_bits() + 1).into())
 }

@@ -11,7 +11,7 @@ use rumormill_scenario::{Case, Clock};
 const FEW_NODES: usize = 500;
 
 /// Minimum nodes per thread with the stepped clock.
-const STEPPED_NODES_MIN: usize = 500;
+const MIN_STEPPED_NODES: usize = 500;
 
 /// Returns the recommended thread count for real time.
 ///
@@ -24,7 +24,7 @@ pub fn threads(nodes: usize, cores: usize) -> usize {
 
 /// The number of threads with the stepped clock. The barrier after each step only pays off with many nodes.
 pub(crate) fn stepped_threads(nodes: usize, cores: usize) -> usize {
-    (nodes / STEPPED_NODES_MIN).clamp(1, cores.max(1))
+    (nodes / MIN_STEPPED_NODES).clamp(1, cores.max(1))
 }
 
 /// The membership that a node must know to count as booted.

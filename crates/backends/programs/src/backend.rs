@@ -14,12 +14,12 @@ use rumormill_scenario::{Boot, Case, TraceValue, Values};
 use tracing::info;
 
 use crate::{
-    BOOT_TIMEOUT, NODES_MAX, ProgramClusterSpec, Recipe, capacity, launch, recipe::RECIPE_SUFFIX,
+    BOOT_TIMEOUT, MAX_NODES, ProgramClusterSpec, Recipe, capacity, launch, recipe::RECIPE_SUFFIX,
     subject::missing_features, write_template,
 };
 
 /// Each concurrent write needs its own thread.
-const CONCURRENT_WRITES_MAX: usize = 1_000;
+const MAX_CONCURRENT_WRITES: usize = 1_000;
 
 /// Added to the time limit to allow for settling and a busy machine.
 const MARGIN: Duration = Duration::from_secs(180);
@@ -178,7 +178,7 @@ fn replaces_values(case: &Case, recipe: &Recipe) -> bool {
 /// whereas filler already accounts for it.
 fn value_bytes_max(case: &Case, recipe: &Recipe) -> Option<usize> {
     let is_filler = case.workload.values == Values::Random && case.traced_workload().is_none();
-    let name_bytes = if is_filler { 0 } else { write_template::NAME_BYTES_MAX };
+    let name_bytes = if is_filler { 0 } else { write_template::MAX_NAME_BYTES };
     Some(recipe.write_bytes_max?.saturating_sub(name_bytes))
 }
 
@@ -189,9 +189,9 @@ fn validate(name: &str, recipe: &Recipe, case: &Case) -> Result<(), Error> {
     } else if case.cluster.boot != Boot::Join {
         Error::input("`cluster.boot` is `warm`, but programs can only boot by joining")
             .hint("use `--set cluster.boot=join`")
-    } else if nodes > NODES_MAX {
+    } else if nodes > MAX_NODES {
         Error::input(format!(
-            "`cluster.nodes` is {nodes}, but there are addresses for only {NODES_MAX} programs"
+            "`cluster.nodes` is {nodes}, but there are addresses for only {MAX_NODES} programs"
         ))
         .hint("lower `--nodes`")
     } else if let Some((key, bytes)) = case.longest_write()
@@ -208,12 +208,12 @@ fn validate(name: &str, recipe: &Recipe, case: &Case) -> Result<(), Error> {
         }
     } else if case
         .traced_workload()
-        .is_some_and(|trace| trace.outline.peak_writes_per_second > CONCURRENT_WRITES_MAX)
+        .is_some_and(|trace| trace.outline.peak_writes_per_second > MAX_CONCURRENT_WRITES)
     {
-        case.unsupported_error(&format!("bursts of over {CONCURRENT_WRITES_MAX} writes"))
-    } else if let Some(writes) = case.writes.iter().find(|writes| writes.count > CONCURRENT_WRITES_MAX) {
+        case.unsupported_error(&format!("bursts of over {MAX_CONCURRENT_WRITES} writes"))
+    } else if let Some(writes) = case.writes.iter().find(|writes| writes.count > MAX_CONCURRENT_WRITES) {
         Error::input(format!(
-            "`write.count` is {}, but programs support at most {CONCURRENT_WRITES_MAX} concurrent writes",
+            "`write.count` is {}, but programs support at most {MAX_CONCURRENT_WRITES} concurrent writes",
             writes.count
         ))
         .hint("lower `write.count`")

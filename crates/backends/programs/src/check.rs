@@ -17,11 +17,11 @@ use crate::{
 };
 
 /// Startup timeout. Java programs can take 20 s to accept connections.
-const READY_MAX: Duration = Duration::from_secs(30);
+const READY_TIMEOUT: Duration = Duration::from_secs(30);
 /// Default step timeout. Redis takes up to 30 s to detect a crash.
-const STEP_MAX: Duration = Duration::from_secs(60);
+const MAX_STEP: Duration = Duration::from_secs(60);
 /// Timeout for a write to reach all nodes.
-const WRITE_MAX: Duration = Duration::from_secs(20);
+const SPREAD_TIMEOUT: Duration = Duration::from_secs(20);
 /// Time limit of the whole check, which has at most 14 steps.
 const TIME_LIMIT: Duration = Duration::from_secs(900);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -152,9 +152,9 @@ impl RecipeTrial<'_> {
             awaited.iter().copied().filter(|line_kind| self.cluster.has_pattern(*line_kind)).collect();
         let keys: Vec<_> = awaited.iter().map(|line_kind| self.recipe.key(*line_kind)).collect();
         let limit = match awaited[..] {
-            [LineKind::Ready] => READY_MAX,
-            [LineKind::Value] => WRITE_MAX,
-            _ => STEP_MAX,
+            [LineKind::Ready] => READY_TIMEOUT,
+            [LineKind::Value] => SPREAD_TIMEOUT,
+            _ => MAX_STEP,
         };
 
         let name = format!("n{} {activity}", node.0);

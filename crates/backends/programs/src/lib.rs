@@ -40,7 +40,7 @@ mod work_dir;
 mod write_queue;
 mod write_template;
 
-pub use address::NODES_MAX;
+pub use address::MAX_NODES;
 pub use backend::{carries_json, protocol, variant};
 pub use check::{CheckReport, check};
 pub use cluster::{BOOT_TIMEOUT, launch};

@@ -19,9 +19,9 @@ use crate::{
 };
 
 /// Longer lines are split.
-const LINE_BYTES_MAX: usize = 64 * 1024;
+const MAX_LINE_BYTES: usize = 64 * 1024;
 /// Maximum size of a stored log, in bytes.
-const LOG_BYTES_MAX: u64 = 256 * 1024 * 1024;
+const MAX_LOG_BYTES: u64 = 256 * 1024 * 1024;
 /// How much of a log's tail to quote in an error.
 const TAIL_BYTES: u64 = 2_048;
 const TAIL_LINES: usize = 5;
@@ -95,7 +95,7 @@ impl LogReader {
         // Keep timestamps accurate even when the programs saturate the CPU.
         raise_priority();
 
-        let mut buffer = vec![0; LINE_BYTES_MAX];
+        let mut buffer = vec![0; MAX_LINE_BYTES];
         let mut pending = Vec::new();
         let mut stored_bytes = 0;
         loop {
@@ -105,7 +105,7 @@ impl LogReader {
 
             let complete = pending.iter().rposition(|&byte| byte == b'\n').map_or(0, |end| end + 1);
             let is_last = length == 0;
-            let end = if is_last || pending.len() > LINE_BYTES_MAX { pending.len() } else { complete };
+            let end = if is_last || pending.len() > MAX_LINE_BYTES { pending.len() } else { complete };
             let text = String::from_utf8_lossy(&pending[..end]).into_owned();
             pending.drain(..end);
 
@@ -113,7 +113,7 @@ impl LogReader {
                 self.match_line(&LineOrigin { at, node, generation }, line);
             }
 
-            if stored_bytes < LOG_BYTES_MAX {
+            if stored_bytes < MAX_LOG_BYTES {
                 let timed = with_timestamps(at, &text);
                 stored_bytes += timed.len() as u64;
                 // If the disk is full, the log is incomplete, but the run continues.

@@ -24,7 +24,7 @@ use crate::{host::VirtualHost, sandbox::ROLE_ENV_VAR};
 
 /// How long to wait for the first byte of a TCP response.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
-const RESPONSE_BYTES_MAX: u64 = 16 << 20;
+const MAX_RESPONSE_BYTES: u64 = 16 << 20;
 
 const FIRST_READ_BYTES: usize = 64 * 1_024;
 
@@ -150,7 +150,7 @@ fn put(port: u16, path: &str, body: &[u8]) -> io::Result<String> {
     let mut connection = TcpStream::connect((Ipv4Addr::LOCALHOST, port))?;
     connection.write_all(&[head.as_bytes(), body].concat())?;
 
-    let response = io::read_to_string(connection.take(RESPONSE_BYTES_MAX))?;
+    let response = io::read_to_string(connection.take(MAX_RESPONSE_BYTES))?;
     let is_success = response.split(' ').nth(1).is_some_and(|status| status.starts_with('2'));
     if is_success { Ok(response) } else { Err(io::Error::other(response)) }
 }
@@ -175,7 +175,7 @@ fn request_over_tcp(port: u16, text: &str) -> io::Result<String> {
 
     connection.set_read_timeout(Some(END_OF_RESPONSE_PAUSE))?;
     // Reading usually ends with a timeout.
-    let _ = connection.take(RESPONSE_BYTES_MAX).read_to_end(&mut response);
+    let _ = connection.take(MAX_RESPONSE_BYTES).read_to_end(&mut response);
     Ok(String::from_utf8_lossy(&response).into_owned())
 }
 

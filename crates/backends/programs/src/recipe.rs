@@ -26,7 +26,7 @@ use crate::{
 /// The file extension of a recipe.
 pub(crate) const RECIPE_SUFFIX: &str = ".toml";
 
-const FILE_BYTES_MAX: u64 = 1 << 20;
+const MAX_FILE_BYTES: u64 = 1 << 20;
 
 /// The recipes that come with rumormill.
 const BUILT_IN: [(&str, &str); 7] = [
@@ -160,8 +160,8 @@ impl Recipe {
             Error::input(format!("cannot read recipe `{given}`: {error}"))
                 .hint(format!("expected a .toml file or one of {}", names.join(", ")))
         })?;
-        if text.len() as u64 > FILE_BYTES_MAX {
-            return Err(Error::input(format!("recipe `{given}` is larger than {FILE_BYTES_MAX} bytes")));
+        if text.len() as u64 > MAX_FILE_BYTES {
+            return Err(Error::input(format!("recipe `{given}` is larger than {MAX_FILE_BYTES} bytes")));
         }
 
         let recipe = Self::parse(&text).map_err(|error| error.context(given))?;
@@ -363,7 +363,7 @@ fn settings<'de, D: Deserializer<'de>>(input: D) -> Result<BTreeMap<String, Stri
 /// oversized files.
 fn read(path: &Path) -> io::Result<(String, String)> {
     let mut text = String::new();
-    File::open(path)?.take(FILE_BYTES_MAX + 1).read_to_string(&mut text)?;
+    File::open(path)?.take(MAX_FILE_BYTES + 1).read_to_string(&mut text)?;
     let path = std::path::absolute(path)?;
     Ok((text, path.parent().unwrap_or(&path).display().to_string()))
 }

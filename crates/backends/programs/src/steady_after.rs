@@ -7,7 +7,7 @@ use std::{collections::BTreeMap, time::Duration};
 use rumormill_protocol::{WarmUp, parse_duration};
 use serde::Deserialize;
 
-const TIME_MAX: Duration = Duration::from_secs(3_600);
+const MAX_TIME: Duration = Duration::from_secs(3_600);
 
 /// Time until all of a node's periodic traffic has started, optionally by cluster size.
 #[derive(Clone, Debug, Deserialize)]
@@ -42,7 +42,7 @@ impl TryFrom<RawSteadyAfter> for SteadyAfter {
             let size = nodes.parse().ok().ok_or_else(|| {
                 format!("invalid cluster size `{nodes}` in `steady_after`, expected an integer")
             })?;
-            let parsed = parse_duration(&time).ok().filter(|time| *time <= TIME_MAX);
+            let parsed = parse_duration(&time).ok().filter(|time| *time <= MAX_TIME);
             let parsed = parsed.ok_or_else(|| {
                 format!(
                     "invalid value `{time}` for `steady_after`, \

@@ -3,14 +3,14 @@
 use std::{sync::Arc, time::Duration};
 
 use rumormill_protocol::{Declaration, Error, Features, Observations, Settings, Subject, SubjectKind};
-use rumormill_scenario::{Case, limits::WRITE_BYTES_MAX};
+use rumormill_scenario::{Case, limits::MAX_WRITE_BYTES};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::Recipe;
 
 /// Warm-up assumed for adaptive failure detectors. chitchat needs this long at its default interval.
-const LEARNING_MAX: Duration = Duration::from_secs(120);
+const MAX_LEARNING_TIME: Duration = Duration::from_secs(120);
 
 /// A program only has the keys of its recipe.
 #[derive(Serialize, Deserialize, JsonSchema)]
@@ -23,7 +23,7 @@ impl Settings for ProgramSettings {
             kind: SubjectKind::Program,
             period: Duration::from_secs(1),
             leave_time: Subject::ASSUMED_LEAVE_TIME,
-            write_bytes_max: Some(WRITE_BYTES_MAX),
+            write_bytes_max: Some(MAX_WRITE_BYTES),
             ..Subject::default()
         }
     }
@@ -66,7 +66,11 @@ fn describe(name: &str, recipe: &Recipe, subject: Subject) -> Subject {
         reports,
         writes_are_events: !recipe.keeps_state,
         idle_warm_up: recipe.steady_after.clone().map(|times| Arc::new(times) as _),
-        detector_warm_up: if recipe.fixed_detector == Some(true) { Duration::ZERO } else { LEARNING_MAX },
+        detector_warm_up: if recipe.fixed_detector == Some(true) {
+            Duration::ZERO
+        } else {
+            MAX_LEARNING_TIME
+        },
         detector_warm_up_is_assumed: recipe.fixed_detector.is_none(),
         ..subject
     }

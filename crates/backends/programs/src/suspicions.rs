@@ -8,7 +8,7 @@ use rumormill_coordinator::TimedEvent;
 use rumormill_protocol::{Event, NodeId, Time};
 
 /// A suspicion that is still unconfirmed after this long is assumed to have been discarded.
-const OPEN_MAX: Duration = Duration::from_secs(60);
+const MAX_SUSPICION_AGE: Duration = Duration::from_secs(60);
 
 /// The latest unconfirmed suspicion of each running node.
 ///
@@ -36,13 +36,16 @@ impl Suspicions {
 
     /// Returns a pending suspicion of a node that just crashed, dated to the crash, when it became true.
     pub(crate) fn record_crash(&mut self, at: Time, suspect: NodeId) -> Option<TimedEvent> {
-        let began = self.0.remove(&suspect).filter(|began| at < began.at + OPEN_MAX)?;
+        let began = self.0.remove(&suspect).filter(|began| at < began.at + MAX_SUSPICION_AGE)?;
         Some(TimedEvent { at, ..began })
     }
 
     /// Returns the nodes whose suspicions may still be confirmed.
     pub(crate) fn suspects(&self, now: Time) -> impl Iterator<Item = NodeId> {
-        self.0.iter().filter(move |(_, began)| now < began.at + OPEN_MAX).map(|(suspect, _)| *suspect)
+        self.0
+            .iter()
+            .filter(move |(_, began)| now < began.at + MAX_SUSPICION_AGE)
+            .map(|(suspect, _)| *suspect)
     }
 }
 
@@ -81,8 +84,8 @@ mod tests {
     fn a_stale_suspicion_is_not_attributed_to_a_later_crash() {
         let mut suspicions = Suspicions::default();
         suspicions.begin(Time(0), A, SUSPECT);
-        assert_eq!(suspicions.suspects(Time::ZERO + OPEN_MAX / 2).count(), 1);
-        assert_eq!(suspicions.suspects(Time::ZERO + OPEN_MAX).count(), 0);
-        assert_eq!(suspicions.record_crash(Time::ZERO + OPEN_MAX, SUSPECT), None);
+        assert_eq!(suspicions.suspects(Time::ZERO + MAX_SUSPICION_AGE / 2).count(), 1);
+        assert_eq!(suspicions.suspects(Time::ZERO + MAX_SUSPICION_AGE).count(), 0);
+        assert_eq!(suspicions.record_crash(Time::ZERO + MAX_SUSPICION_AGE, SUSPECT), None);
     }
 }

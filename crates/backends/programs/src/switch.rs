@@ -21,7 +21,7 @@ use nix::sys::{
     timerfd::{ClockId, Expiration, TimerFd, TimerFlags, TimerSetTimeFlags},
 };
 use rumormill_coordinator::Impairment;
-use rumormill_net::{NetworkConfig, PACKETS_IN_FLIGHT_MAX, PacketProtocol, TrafficCounters, Uplink};
+use rumormill_net::{MAX_PACKETS_IN_FLIGHT, NetworkConfig, PacketProtocol, TrafficCounters, Uplink};
 use rumormill_protocol::{NodeId, RandomStream, Time, derive_seed};
 use tun_rs::SyncDevice;
 
@@ -32,7 +32,7 @@ use crate::{
 };
 
 /// Maximum size of an IPv4 packet.
-const PACKET_BYTES_MAX: usize = 65_535;
+const MAX_PACKET_BYTES: usize = 65_535;
 
 /// Combined size of the IPv4 and UDP headers.
 const HEADER_BYTES: usize = 28;
@@ -109,7 +109,7 @@ impl PacketSwitch {
             ports,
             in_flight: BinaryHeap::new(),
             packet_count: 0,
-            buffer: vec![0; PACKET_BYTES_MAX],
+            buffer: vec![0; MAX_PACKET_BYTES],
             late_ns: late_ns.clone(),
         };
 
@@ -330,7 +330,7 @@ impl Fabric {
                 // A packet is lost if its address is unknown, or if its sender has too many packets in
                 // flight.
                 if let Some(to) = to
-                    && port.in_flight < PACKETS_IN_FLIGHT_MAX
+                    && port.in_flight < MAX_PACKETS_IN_FLIGHT
                 {
                     port.in_flight += 1;
                     self.packet_count += 1;

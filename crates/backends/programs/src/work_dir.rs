@@ -16,7 +16,7 @@ use tempfile::TempDir;
 const PREFIX: &str = "rumormill-nodes-";
 
 /// Locking a new directory can fail if another run mistakes it for an abandoned one first, so we retry.
-const ATTEMPTS_MAX: usize = 10;
+const MAX_ATTEMPTS: usize = 10;
 
 /// A locked directory that is removed on drop.
 pub(crate) struct WorkDir {
@@ -37,7 +37,7 @@ impl WorkDir {
             let _ = fs::remove_dir_all(abandoned.path);
         }
 
-        for _ in 0..ATTEMPTS_MAX {
+        for _ in 0..MAX_ATTEMPTS {
             let directory = tempfile::Builder::new()
                 .prefix(PREFIX)
                 .permissions(Permissions::from_mode(0o700))

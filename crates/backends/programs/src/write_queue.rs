@@ -13,7 +13,7 @@ use std::{
 use crate::write_template::WriteTemplate;
 
 /// A write that has waited for longer is rejected. Issuing it late would hide that the node can't keep up.
-const WAIT_MAX: Duration = Duration::from_secs(1);
+const MAX_WAIT: Duration = Duration::from_secs(1);
 
 /// A write, and when it was queued unless it may wait indefinitely.
 type Queued = (WriteTemplate, Option<Instant>);
@@ -43,7 +43,7 @@ impl WriteQueue {
         let queue = Arc::downgrade(&self.sender);
         let thread = thread::Builder::new().name("writes".to_owned()).spawn(move || {
             for (write, queued_at) in receiver.iter().take_while(|_| queue.strong_count() > 0) {
-                issue(write, queued_at.is_some_and(|at| at.elapsed() > WAIT_MAX));
+                issue(write, queued_at.is_some_and(|at| at.elapsed() > MAX_WAIT));
             }
         });
         thread.map(drop)

@@ -7,7 +7,7 @@ use rumormill_protocol::{Dot, Key, NodeId, Value};
 use crate::template::Template;
 
 /// The length of a name such as `w9999x999999999`, with a separator.
-pub(crate) const NAME_BYTES_MAX: usize = 16;
+pub(crate) const MAX_NAME_BYTES: usize = 16;
 
 /// A write as the placeholders `{key}`, `{value}` and `{payload}`.
 pub(crate) struct WriteTemplate {

@@ -13,15 +13,15 @@ use rumormill_coordinator::{
 use rumormill_net::{QuicTemplate, tls::null, transport};
 use rumormill_protocol::{Error, IpVersion, MakeNode, NodeId, PoolConfig, Transport};
 use rumormill_results::{Run, Severity::Warning, problem_if};
-use rumormill_scenario::{AUTO_QUIC_NODES_MAX, Case, Mode};
+use rumormill_scenario::{Case, MAX_AUTO_QUIC_NODES, Mode};
 
 use crate::{Template, Threads, address, cluster, quic_cluster};
 
 /// Minimum number of nodes per thread. With fewer, synchronizing after every time window costs more
 /// than the extra thread gains.
-const SHARD_NODES_MIN: usize = 500;
+const MIN_SHARD_NODES: usize = 500;
 /// Minimum network latency at which multithreading pays off.
-const SHARD_LATENCY_MIN: Duration = Duration::from_micros(500);
+const MIN_SHARD_LATENCY: Duration = Duration::from_micros(500);
 
 /// The `sim` backend, which runs nodes in virtual time.
 #[derive(Clone, Copy, Debug, Default)]
@@ -87,7 +87,7 @@ impl Backend for Sim {
             "no-congestion-control",
             "Message fidelity has no congestion control, so real nodes may be much slower in this \
              scenario. Use --fidelity quic, which takes longer. It is chosen automatically for up to \
-             {AUTO_QUIC_NODES_MAX} nodes."
+             {MAX_AUTO_QUIC_NODES} nodes."
         ));
         Ok(measured)
     }
@@ -124,7 +124,7 @@ impl Sim {
 /// Chooses the thread count. Threads synchronize once per `latency_min`, so on a fast network they
 /// would spend more time waiting than working.
 fn shards(nodes: usize, latency_min: Duration) -> usize {
-    if latency_min < SHARD_LATENCY_MIN { 1 } else { (nodes / SHARD_NODES_MIN).clamp(1, cores()) }
+    if latency_min < MIN_SHARD_LATENCY { 1 } else { (nodes / MIN_SHARD_NODES).clamp(1, cores()) }
 }
 
 /// Builds a node template with null encryption, which preserves the packet sizes of TLS.

@@ -8,7 +8,7 @@ use crate::simulated::{Incoming, SentPacket};
 
 /// Maximum number of packets queued for a paused or blocked node. The rest are dropped. Real socket
 /// buffers are smaller.
-pub(crate) const PACKETS_HELD_MAX: usize = 65_536;
+pub(crate) const MAX_HELD_PACKETS: usize = 65_536;
 
 /// The packet backlog of a node that is blocked, or is still catching up after being unblocked.
 pub(crate) struct BlockedQueues<P> {
@@ -38,7 +38,7 @@ impl<P> Default for BlockedQueues<P> {
 impl<P> BlockedQueues<P> {
     /// Queues an incoming packet, or drops it if the queue is full.
     pub(crate) fn arrive(&mut self, packet: Incoming<P>) {
-        if self.arrived.len() < PACKETS_HELD_MAX {
+        if self.arrived.len() < MAX_HELD_PACKETS {
             self.arrived.push_back(packet);
         }
     }
@@ -86,7 +86,7 @@ impl<P> BlockedQueues<P> {
 
 impl<P> HeldPackets<P> {
     pub(crate) const fn has_capacity(&self) -> bool {
-        self.0.len() < PACKETS_HELD_MAX
+        self.0.len() < MAX_HELD_PACKETS
     }
 
     /// Queues a packet that would have been sent at `now`.

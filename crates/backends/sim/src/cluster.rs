@@ -28,10 +28,10 @@ use crate::{
 };
 
 /// Maximum cluster size, limited by the simulated address space.
-pub const NODES_MAX: usize = 1 << 24;
+pub const MAX_NODES: usize = 1 << 24;
 
 /// Minimum network latency for sharding. Below it, shards would do nothing but wait for each other.
-const LOOKAHEAD_MIN: Duration = Duration::from_micros(1);
+const MIN_LOOKAHEAD: Duration = Duration::from_micros(1);
 
 /// Creates a message-fidelity cluster whose nodes stay idle until they receive a command.
 ///
@@ -101,7 +101,7 @@ impl<M: SimTransport> SimCluster<M> {
 
         let external_runtime = M::external_runtime(&template);
         // An external runtime advances all nodes at once, so they can't be sharded.
-        let is_single = lookahead < LOOKAHEAD_MIN || external_runtime.is_some();
+        let is_single = lookahead < MIN_LOOKAHEAD || external_runtime.is_some();
         let shards = if is_single { 1 } else { shards.clamp(1, nodes.max(1)) };
         tracing::debug!(nodes, threads = shards, ?lookahead, "creating simulated nodes");
 
@@ -176,7 +176,7 @@ const PORT: u16 = 7_946;
 
 /// The unique local prefix `fd00::`. The low 24 bits of an address hold the node ID.
 const IPV6_PREFIX: u128 = 0xfd << 120;
-const NODE_ID_MASK: u128 = NODES_MAX as u128 - 1;
+const NODE_ID_MASK: u128 = MAX_NODES as u128 - 1;
 
 impl<M: SimTransport> Cluster for SimCluster<M> {
     fn addresses(&self) -> Vec<SocketAddr> {
@@ -195,9 +195,9 @@ impl<M: SimTransport> Cluster for SimCluster<M> {
     /// misses an `Alive` message only catches up at its next push/pull, which takes 5 minutes with
     /// 10,000 nodes.
     fn boot_timeout(&self, nodes: usize) -> Duration {
-        const BOOT_TIMEOUT_MIN: Duration = Duration::from_secs(20 * 60);
+        const MIN_BOOT_TIMEOUT: Duration = Duration::from_secs(20 * 60);
         const BOOT_TIMEOUT_PER_NODE: Duration = Duration::from_millis(60);
-        BOOT_TIMEOUT_MIN.max(BOOT_TIMEOUT_PER_NODE * nodes as u32)
+        MIN_BOOT_TIMEOUT.max(BOOT_TIMEOUT_PER_NODE * nodes as u32)
     }
 
     fn advance_to(&mut self, until: Time) -> Result<(), Error> {

@@ -8,7 +8,7 @@ use rumormill_protocol::Time;
 use crate::simulated::Incoming;
 
 /// Maximum queueing delay before packets are dropped, the same as for link queues.
-const QUEUE_MAX: Duration = Duration::from_secs(1);
+const MAX_QUEUE: Duration = Duration::from_secs(1);
 
 /// A FIFO queue shared by sent and received packets, with a fixed service time per packet.
 pub(crate) struct Cpu<P> {
@@ -40,7 +40,7 @@ impl<P> Cpu<P> {
     /// Reserves CPU time for `packets` and returns the completion time. Drops them all and returns
     /// `None` if the queue is full.
     pub(crate) fn reserve(&mut self, now: Time, packets: u32) -> Option<Time> {
-        if self.free_at.since(now) > QUEUE_MAX {
+        if self.free_at.since(now) > MAX_QUEUE {
             self.dropped += u64::from(packets);
             return None;
         }

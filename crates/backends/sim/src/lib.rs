@@ -49,6 +49,6 @@ mod wheel;
 mod windows;
 
 pub use backend::Sim;
-pub use cluster::{NODES_MAX, Threads, address, cluster, node_at, quic_cluster};
+pub use cluster::{MAX_NODES, Threads, address, cluster, node_at, quic_cluster};
 pub use message::Template;
 pub use simulate::{build_variant, simulate, simulate_each};

@@ -9,7 +9,7 @@ use rumormill_net::{
 use rumormill_protocol::{Event, NodeId, RandomStream, Time, derive_seed};
 
 use crate::{
-    blocked::{BlockedQueues, PACKETS_HELD_MAX},
+    blocked::{BlockedQueues, MAX_HELD_PACKETS},
     cpu::Cpu,
     simulated::{Incoming, Outbox, SendBuffers, SentPacket, SimTransport, TrafficVolume},
     tcp,
@@ -190,7 +190,7 @@ impl<M: SimTransport> SimNode<M> {
             self.read(now, packet);
         } else if let Some(blocked) = &mut self.blocked {
             blocked.arrive(packet);
-        } else if self.paused.len() < PACKETS_HELD_MAX {
+        } else if self.paused.len() < MAX_HELD_PACKETS {
             self.paused.push(packet);
         }
     }

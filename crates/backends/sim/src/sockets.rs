@@ -29,10 +29,10 @@ use open::{Connection, PeerConnection};
 /// How long an exchange waits for its response (memberlist's `TCPTimeout`).
 const EXCHANGE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Maximum number of accepted connections per node. Further ones are refused.
-const EXCHANGES_MAX: usize = 4_096;
+const MAX_EXCHANGES: usize = 4_096;
 
 /// Maximum UDP payload over IPv4. The kernel rejects larger datagrams with `EMSGSIZE`.
-const DATAGRAM_BYTES_MAX: usize = 65_507;
+const MAX_DATAGRAM_BYTES: usize = 65_507;
 
 /// Runs a protocol over modeled UDP and TCP sockets.
 ///
@@ -426,7 +426,7 @@ impl SocketNode {
 
         if channel == Channel::Datagram {
             let sizes = message.sizes();
-            if sizes.compressed > DATAGRAM_BYTES_MAX {
+            if sizes.compressed > MAX_DATAGRAM_BYTES {
                 self.traffic_counters.send_errors += 1;
                 return;
             }
@@ -475,7 +475,7 @@ impl SocketNode {
         // A node that has left has no process to accept the connection.
         let has_left = self.protocol.poll_timeout().is_none()
             && self.protocol.view().status(self.generation.node) == Status::Left;
-        if !self.started || has_left || self.accepted.len() >= EXCHANGES_MAX {
+        if !self.started || has_left || self.accepted.len() >= MAX_EXCHANGES {
             self.push_segments(now, from, FlightContent::Refusal(connection_id), 1, 0);
             return;
         }
@@ -631,7 +631,7 @@ impl SocketNode {
         let mut bytes = volume.bytes as usize;
 
         let has_timed_out =
-            self.is_current(to, &content).map_or(tries >= tcp::RETRIES_MAX, |is_current| !is_current);
+            self.is_current(to, &content).map_or(tries >= tcp::MAX_RETRIES, |is_current| !is_current);
         if has_timed_out {
             return;
         }

@@ -26,16 +26,16 @@ pub(crate) const HANDSHAKE_ACK: u32 = 1;
 pub(crate) const CLOSE_ACCEPTOR: u32 = 2;
 
 /// Fast retransmit needs the lost segment and three duplicate acknowledgments (RFC 5681).
-const FAST_RETRANSMIT_SEGMENTS_MIN: usize = 4;
+const MIN_FAST_RETRANSMIT_SEGMENTS: usize = 4;
 /// The first retransmission timeout in a handshake (RFC 6298).
 const HANDSHAKE_RETRANSMISSION: Duration = Duration::from_secs(1);
 /// Minimum margin between the RTT and the retransmission timeout on Linux.
 const RETRANSMISSION_MARGIN: Duration = Duration::from_millis(200);
 /// Maximum retransmission timeout (`TCP_RTO_MAX`).
-const RETRANSMISSION_MAX: Duration = Duration::from_secs(120);
+const MAX_RETRANSMISSION: Duration = Duration::from_secs(120);
 
 /// Maximum number of retransmissions.
-pub(crate) const RETRIES_MAX: u32 = 5;
+pub(crate) const MAX_RETRIES: u32 = 5;
 
 /// Counts empty segments, such as ACKs. They are elided, so they count as received immediately.
 pub(crate) fn count_segments(
@@ -74,12 +74,12 @@ impl TcpTimeouts {
     /// With enough segments in flight, fast retransmit takes one RTT. Otherwise TCP waits for a timeout
     /// with exponential backoff, which starts at 1 s during the handshake (RFC 6298).
     pub(crate) fn retransmit_delay(self, is_handshake: bool, segments: usize, tries: u32) -> Duration {
-        if segments >= FAST_RETRANSMIT_SEGMENTS_MIN && tries == 0 {
+        if segments >= MIN_FAST_RETRANSMIT_SEGMENTS && tries == 0 {
             return self.round_trip;
         }
         let first =
             if is_handshake { HANDSHAKE_RETRANSMISSION } else { self.round_trip + RETRANSMISSION_MARGIN };
-        (first * (1 << tries.min(16))).min(RETRANSMISSION_MAX)
+        (first * (1 << tries.min(16))).min(MAX_RETRANSMISSION)
     }
 }
 

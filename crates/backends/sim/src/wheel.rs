@@ -14,7 +14,7 @@ const BUCKET_BITS: u32 = 19;
 /// 2¹² buckets span 2.1 s, which exceeds a protocol period, so nearly all timers land in a bucket.
 const BUCKETS: usize = 1 << 12;
 /// Largest bucket capacity that is retained for reuse.
-const SPARE_CAPACITY_MAX: usize = 1 << 10;
+const MAX_SPARE_CAPACITY: usize = 1 << 10;
 
 /// An event at a node: an incoming packet or a timeout.
 #[derive(Debug)]
@@ -210,7 +210,7 @@ impl<P> Wheel<P> {
             self.in_buckets -= bucket.len();
             let emptied = std::mem::replace(&mut self.sorted, std::mem::take(bucket));
             // Don't hold on to the large allocations left over from a burst.
-            if emptied.capacity() <= SPARE_CAPACITY_MAX {
+            if emptied.capacity() <= MAX_SPARE_CAPACITY {
                 self.spare.push(emptied);
             }
             self.sorted.sort_unstable_by(|left, right| right.cmp(left));

@@ -15,7 +15,7 @@ use crate::{
 };
 
 /// Minimum interval between polls of a booting cluster.
-const POLL_INTERVAL_MIN: Duration = Duration::from_millis(200);
+const MIN_POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// How many consecutive polls must find all nodes up, since a single one could catch a transient state.
 const CONSECUTIVE_CHECKS: usize = 2;
@@ -152,7 +152,7 @@ impl<'a> BootProgress<'a> {
 
         while streak < CONSECUTIVE_CHECKS && cluster.now() < deadline {
             ticker.check_interruption()?;
-            let until = cluster.now() + ticker.pause(POLL_INTERVAL_MIN);
+            let until = cluster.now() + ticker.pause(MIN_POLL_INTERVAL);
             ticker.advance_cluster(cluster, until)?;
             // No metric uses boot events, but they would pile up unless drained.
             cluster.drain(record);

@@ -21,7 +21,7 @@ use crate::{
 
 /// Writes that fall further behind schedule than this are dropped, so that an overloaded run still ends on
 /// time.
-const WRITE_DELAY_MAX: Duration = Duration::from_secs(1);
+const MAX_WRITE_DELAY: Duration = Duration::from_secs(1);
 
 /// Produces all actions for one measurement.
 pub(crate) struct Dispatcher<'a> {
@@ -138,7 +138,7 @@ impl<'a> Dispatcher<'a> {
 
         let (at, step) = self.schedule.as_mut()?.pop(until, values)?;
         let (actions, note) = match step {
-            ScheduledStep::Write { .. } if now > at + WRITE_DELAY_MAX => {
+            ScheduledStep::Write { .. } if now > at + MAX_WRITE_DELAY => {
                 (Vec::new(), RecorderNote::Request(Request::DroppedWrite))
             }
             ScheduledStep::Write { writer, key, value } => {

@@ -53,7 +53,7 @@ pub use progress::{
     IN_PROGRESS_LOGS_DIR, LiveStatus, LiveWrites, LoadLevel, MachineLoad, NoProgress, Progress,
 };
 pub use registry::{Registry, SpecialNodes};
-pub use remote::{MeasurementSchedule, OUTAGE_MAX, PacketCounts, RemoteCluster, SocketCounts};
+pub use remote::{MAX_OUTAGE, MeasurementSchedule, PacketCounts, RemoteCluster, SocketCounts};
 pub use runner::BootedCluster;
 pub use variant::Variant;
 

@@ -22,7 +22,7 @@ const WAVE_BYTES: usize = 32_768;
 const WAVE_WRITES: usize = 256;
 
 /// With more waves, preloading takes longer than a typical run.
-const QUICK_WAVES_MAX: usize = 16;
+const MAX_QUICK_WAVES: usize = 16;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
@@ -35,7 +35,7 @@ pub(crate) fn preload(
 ) -> Result<Option<Problem>, Abort> {
     let waves = waves(case);
     let total = waves.iter().map(Vec::len).sum::<usize>() as u64;
-    if waves.len() > QUICK_WAVES_MAX {
+    if waves.len() > MAX_QUICK_WAVES {
         ticker
             .progress()
             .notify(&format!("Writing {total} initial values. A smaller --state-size starts sooner."));

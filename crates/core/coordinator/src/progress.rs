@@ -31,7 +31,7 @@ const SAMPLE_PAUSE_FACTOR: u32 = 50;
 const CHECK_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The initial and minimum amount of cluster time between interruption checks.
-const STEP_MIN: Duration = Duration::from_micros(100);
+const MIN_STEP: Duration = Duration::from_micros(100);
 
 /// The subdirectory of [`Progress::directory`] for the logs of a run in progress, with one directory per
 /// variant.
@@ -267,7 +267,7 @@ impl<'a> Ticker<'a> {
             absent_nodes: NodeSet::default(),
             ip,
             wall: Instant::now(),
-            step: STEP_MIN,
+            step: MIN_STEP,
             interruptible_at: Instant::now(),
             gauge: real_time.then(UsageSampler::start),
             is_remote: false,
@@ -333,7 +333,7 @@ impl<'a> Ticker<'a> {
             let took = began.elapsed();
             if took > CHECK_INTERVAL {
                 let fraction = CHECK_INTERVAL.as_secs_f64() / took.as_secs_f64();
-                self.step = (end - now).mul_f64(fraction).max(STEP_MIN);
+                self.step = (end - now).mul_f64(fraction).max(MIN_STEP);
             } else if took < CHECK_INTERVAL / 4 {
                 self.step = (self.step * 2).min(TICK);
             }

@@ -9,7 +9,7 @@ use rumormill_recorder::DeliveryBatch;
 /// The longest tolerated control connection outage, and hence how far ahead actions are sent.
 ///
 /// Because of exponential backoff, TCP can take 60 s to recover from a 30 s outage.
-pub const OUTAGE_MAX: Duration = Duration::from_secs(90);
+pub const MAX_OUTAGE: Duration = Duration::from_secs(90);
 
 /// Extensions for a [`Cluster`](crate::Cluster) whose nodes run in other processes.
 ///

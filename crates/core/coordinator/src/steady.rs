@@ -8,13 +8,13 @@ use rumormill_scenario::Case;
 use crate::{Cluster, TimedEvent, progress::Ticker, stop::Abort};
 
 /// The shortest window for comparing traffic.
-const WINDOW_MIN: Duration = Duration::from_secs(1);
+const MIN_WINDOW: Duration = Duration::from_secs(1);
 
 /// After this many windows the run continues, even if traffic is not steady.
-const WINDOWS_MAX: usize = 15;
+const MAX_WINDOWS: usize = 15;
 
 /// Largest relative difference between two consecutive windows of steady traffic.
-const CHANGE_MAX: f64 = 0.1;
+const MAX_CHANGE: f64 = 0.1;
 
 /// Per-node traffic below this in a window is treated as zero. It is less than one probe packet.
 const TINY_BYTES_PER_NODE: usize = 60;
@@ -30,13 +30,13 @@ pub(crate) fn wait_until_steady(
 
     record: &mut dyn FnMut(TimedEvent),
 ) -> Result<Option<f64>, Abort> {
-    let window = WINDOW_MIN.max(2 * case.subject().period);
+    let window = MIN_WINDOW.max(2 * case.subject().period);
     let tiny = (cluster.nodes() * TINY_BYTES_PER_NODE) as u64;
     let mut sent = sent_bytes(case, cluster)?;
     let mut last = None;
     let mut change = 0.0;
 
-    for _ in 0..WINDOWS_MAX {
+    for _ in 0..MAX_WINDOWS {
         let elapsed = run_idle(cluster, ticker, window, record)?;
         let total = sent_bytes(case, cluster)?;
         let window_bytes = (total.saturating_sub(sent) as f64 * window.div_duration_f64(elapsed)) as u64;
@@ -45,7 +45,7 @@ pub(crate) fn wait_until_steady(
         if let Some(before) = last.replace(window_bytes) {
             change = relative_change(before, window_bytes);
 
-            if change <= CHANGE_MAX || before.max(window_bytes) < tiny {
+            if change <= MAX_CHANGE || before.max(window_bytes) < tiny {
                 return Ok(None);
             }
         }

@@ -191,7 +191,7 @@ fn short_warm_up(case: &Case) -> Option<Problem> {
     let warm_up = case.phases.warm_up;
     let needed = case.time_until_steady();
     problem_if!(
-        (Phases::AUTO_WARM_UP_MAX..needed).contains(&warm_up),
+        (Phases::MAX_AUTO_WARM_UP..needed).contains(&warm_up),
         Warning,
         "short-warm-up",
         "The warm-up was {}, but write traffic takes {} to reach a steady state, so the metrics may be too \

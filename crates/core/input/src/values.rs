@@ -27,11 +27,11 @@ pub fn read_values(path: &Path) -> Result<ValueFile, Error> {
 
 /// The hash matches `sha256sum`.
 fn read_file(path: &Path) -> Result<ValueFile, Error> {
-    let bytes = read_up_to(File::open(path)?, ValueFile::BYTES_MAX)?;
+    let bytes = read_up_to(File::open(path)?, ValueFile::MAX_BYTES)?;
     let mut hash = Context::new(&SHA256);
     hash.update(&bytes);
 
-    let plain = read_up_to(decompress(&bytes[..])?, ValueFile::BYTES_MAX).map_err(|error| {
+    let plain = read_up_to(decompress(&bytes[..])?, ValueFile::MAX_BYTES).map_err(|error| {
         blame_file(
             error,
             "failed to decompress the file",
@@ -69,9 +69,9 @@ fn decode_utf16(bytes: &[u8], code_unit: fn([u8; 2]) -> u16) -> Option<String> {
 
 /// Reads one value per file, sorted by name. The hash covers lengths and contents, but not names.
 fn read_directory(directory: &Path) -> Result<ValueFile, Error> {
-    let entries = fs::read_dir(directory)?.take(ValueFile::COUNT_MAX + 1);
+    let entries = fs::read_dir(directory)?.take(ValueFile::MAX_COUNT + 1);
     let mut paths = entries.map(|entry| Ok(entry?.path())).collect::<io::Result<Vec<_>>>()?;
-    if paths.len() > ValueFile::COUNT_MAX {
+    if paths.len() > ValueFile::MAX_COUNT {
         return Err(too_many_error());
     }
     paths.retain(|path| path.is_file() && !is_hidden(path));
@@ -79,7 +79,7 @@ fn read_directory(directory: &Path) -> Result<ValueFile, Error> {
 
     let mut hash = Context::new(&SHA256);
     let mut values = Vec::new();
-    let mut bytes_left = ValueFile::BYTES_MAX;
+    let mut bytes_left = ValueFile::MAX_BYTES;
     for path in paths {
         let value = read_up_to(File::open(path)?, bytes_left)?;
         if !value.is_empty() {
@@ -102,9 +102,9 @@ fn finish(hash: Context, values: Vec<Value>) -> Result<ValueFile, Error> {
     let rejection = match values.len() {
         0 => Error::input("no values found")
             .hint("expected one value per line, or one per file in a directory"),
-        count if count > ValueFile::COUNT_MAX => too_many_error(),
-        _ if values.iter().any(|value| value.len() > ValueFile::VALUE_BYTES_MAX) => {
-            Error::input(format!("a value exceeds {} MiB", ValueFile::VALUE_BYTES_MAX >> 20))
+        count if count > ValueFile::MAX_COUNT => too_many_error(),
+        _ if values.iter().any(|value| value.len() > ValueFile::MAX_VALUE_BYTES) => {
+            Error::input(format!("a value exceeds {} MiB", ValueFile::MAX_VALUE_BYTES >> 20))
                 .hint("put each value on its own line or in its own file")
         }
         _ => too_large_error(),
@@ -117,12 +117,12 @@ fn is_hidden(path: &Path) -> bool {
 }
 
 fn too_many_error() -> Error {
-    Error::input(format!("there are more than {} values", format_count(ValueFile::COUNT_MAX as u64)))
+    Error::input(format!("there are more than {} values", format_count(ValueFile::MAX_COUNT as u64)))
         .hint("use a smaller sample")
 }
 
 fn too_large_error() -> Error {
-    Error::input(format!("the values exceed {} MiB", ValueFile::BYTES_MAX >> 20)).hint("use a smaller sample")
+    Error::input(format!("the values exceed {} MiB", ValueFile::MAX_BYTES >> 20)).hint("use a smaller sample")
 }
 #[cfg(test)]
 mod tests {

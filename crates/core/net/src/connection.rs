@@ -13,7 +13,7 @@ use crate::{
 };
 
 /// How many malformed messages we tolerate before closing the connection.
-const MALFORMED_MAX: u32 = 100;
+const MAX_MALFORMED: u32 = 100;
 
 /// A QUIC connection with one long-lived message stream in each direction.
 pub(crate) struct Connection {
@@ -179,7 +179,7 @@ impl Connection {
         }
 
         self.malformed += malformed;
-        if self.malformed > MALFORMED_MAX { Err(CloseReason::Violation) } else { Ok(received) }
+        if self.malformed > MAX_MALFORMED { Err(CloseReason::Violation) } else { Ok(received) }
     }
 
     /// Returns whether a flow control update needs to be sent.

@@ -44,7 +44,7 @@ pub use lifecycle::{
 pub use links::{CloseReason, ConnectionPool, PoolAction};
 pub use name::{parse_server_name, server_name};
 pub use network::{
-    Downlink, Egress, Impairment, LinkCapacity, NetworkConfig, PACKETS_IN_FLIGHT_MAX, PacketOutcome,
+    Downlink, Egress, Impairment, LinkCapacity, MAX_PACKETS_IN_FLIGHT, NetworkConfig, PacketOutcome,
     PacketProtocol, Path, Uplink, Zones,
 };
 pub use packet_log::{PacketLog, Transmission};

@@ -16,7 +16,7 @@ mod tests;
 mod uplink;
 mod zones;
 
-pub use egress::{Egress, PACKETS_IN_FLIGHT_MAX};
+pub use egress::{Egress, MAX_PACKETS_IN_FLIGHT};
 pub use link_capacity::{Downlink, LinkCapacity};
 pub use uplink::{Impairment, PacketOutcome, PacketProtocol, Uplink};
 pub use zones::{Path, Zones};

@@ -33,7 +33,7 @@ use crate::{
 };
 
 /// Maximum number of queued stateless responses. Any more are dropped.
-const RESPONSES_MAX: usize = 64;
+const MAX_RESPONSES: usize = 64;
 
 /// Maximum capacity retained by an empty event queue, so that a burst doesn't pin memory.
 const RETAINED_EVENT_CAPACITY: usize = 16;
@@ -294,7 +294,7 @@ impl QuicNode {
     }
 
     fn respond(&mut self, transmit: &quinn_proto::Transmit, class: PacketClass, bytes: Vec<u8>) {
-        if self.responses.len() < RESPONSES_MAX {
+        if self.responses.len() < MAX_RESPONSES {
             self.responses.push_back(Response { transmit: Transmit::new(transmit), class, bytes });
         }
     }

@@ -1,6 +1,6 @@
 //! Per-node traffic accounting.
 
-use rumormill_protocol::{Counter, IpVersion, MessageCategory, MessageSizes, View, ZONES_MAX};
+use rumormill_protocol::{Counter, IpVersion, MAX_ZONES, MessageCategory, MessageSizes, View};
 
 const CATEGORIES: usize = MessageCategory::ALL.len();
 
@@ -222,9 +222,9 @@ impl TrafficCounters {
         quic_bytes + packets * ip.header_bytes()
     }
 
-    /// The wire byte counter for a destination zone, which must be below [`ZONES_MAX`].
+    /// The wire byte counter for a destination zone, which must be below [`MAX_ZONES`].
     pub fn zone_bytes_mut(&mut self, zone: usize) -> &mut u64 {
-        assert!(zone < ZONES_MAX, "zone out of range");
+        assert!(zone < MAX_ZONES, "zone out of range");
         self.grow_zones(zone + 1);
         &mut self.wire_bytes_to_zones[zone]
     }
@@ -258,12 +258,12 @@ impl TrafficCounters {
     /// ignored.
     pub fn add_counts(&mut self, more: impl IntoIterator<Item = (usize, u64)>) {
         let zones = self.wire_bytes_to_zones.len();
-        self.grow_zones(ZONES_MAX);
+        self.grow_zones(MAX_ZONES);
         let mut used = 0;
         let (by_category, single, counters, by_zone) = parts!(self);
         let mut counts: Vec<&mut u64> =
             by_category.into_iter().flatten().chain(single).chain(counters).chain(by_zone).collect();
-        let first_zone = counts.len() - ZONES_MAX;
+        let first_zone = counts.len() - MAX_ZONES;
 
         for (index, more) in more {
             if let Some(count) = counts.get_mut(index) {

@@ -10,7 +10,7 @@ use crate::DecodeError;
 pub const WIRE_ID_BYTES: usize = 16;
 
 /// Maximum number of zones.
-pub const ZONES_MAX: usize = 64;
+pub const MAX_ZONES: usize = 64;
 
 /// A node's index within the run.
 ///

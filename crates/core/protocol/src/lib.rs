@@ -42,7 +42,7 @@ pub use delay_queue::DelayQueue;
 pub use error::{Error, ErrorKind};
 pub use event::{Dot, Event, RejectReason};
 pub use footprint::{Footprint, PacketRates};
-pub use id::{NodeId, WIRE_ID_BYTES, ZONES_MAX, mix, rank};
+pub use id::{MAX_ZONES, NodeId, WIRE_ID_BYTES, mix, rank};
 pub use ip::{IpVersion, UnknownIpVersion};
 pub use link_config::{BACKLOG_BYTES, PoolConfig, idle_connections};
 pub use node_set::NodeSet;

@@ -15,7 +15,7 @@ const CACHED_FOR: Duration = Duration::from_secs(600);
 /// Concurrent dial limit with random peer selection. Under packet loss, each dial can take seconds.
 const RANDOM_PEER_DIALS: usize = 32;
 
-const QUIC_IDLE_TIMEOUT_MIN: Duration = Duration::from_secs(30);
+const MIN_QUIC_IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Limits and timeouts for a node's connection pool.
 ///
@@ -111,7 +111,7 @@ impl PoolConfig {
 
     /// Returns a QUIC idle timeout that is at least as long as the pool's own.
     pub fn quic_idle_timeout(&self) -> Duration {
-        QUIC_IDLE_TIMEOUT_MIN.max(self.idle_timeout)
+        MIN_QUIC_IDLE_TIMEOUT.max(self.idle_timeout)
     }
 
     /// Returns the retry delay after `failures` failed dials.
@@ -130,9 +130,9 @@ impl PoolConfig {
 /// Cluster-wide budget of idle connections with random peer selection, counting each end separately.
 const IDLE_CONNECTION_BUDGET: usize = 1 << 18;
 /// Per-node cap on idle connections with random peer selection.
-const CACHED_MAX: usize = 256;
+const MAX_CACHED: usize = 256;
 
 /// How many idle connections each node caches with random peer selection in a cluster of size `nodes`.
 pub fn idle_connections(nodes: usize) -> usize {
-    (IDLE_CONNECTION_BUDGET / nodes).clamp(PoolConfig::default().unpinned, CACHED_MAX)
+    (IDLE_CONNECTION_BUDGET / nodes).clamp(PoolConfig::default().unpinned, MAX_CACHED)
 }

@@ -70,7 +70,7 @@ const MICROS: &[Suffix] =
     &[Suffix::decimal("us", 0), Suffix::decimal("µs", 0), Suffix::decimal("ms", 3), Suffix::decimal("s", 6)];
 
 /// 2^53, up to which an `f64` represents every integer exactly.
-const INTEGER_MAX: f64 = 9_007_199_254_740_992.0;
+const MAX_INTEGER: f64 = 9_007_199_254_740_992.0;
 
 /// Parses an integer such as `10000`, `10,000`, `10k` or `1.5M`.
 ///
@@ -122,7 +122,7 @@ pub fn parse_bytes_per_second(text: &str) -> Result<f64, ParseNumberError> {
 
 /// Converts a float to an integer, or returns `None` if it is fractional, negative or above 2^53.
 pub fn to_integer(number: f64) -> Option<u64> {
-    (number.fract() == 0.0 && (0.0..=INTEGER_MAX).contains(&number)).then_some(number as u64)
+    (number.fract() == 0.0 && (0.0..=MAX_INTEGER).contains(&number)).then_some(number as u64)
 }
 
 /// Parses a finite number with one of these units, and returns it in the base unit.
@@ -165,8 +165,8 @@ fn is_digits(text: &str) -> bool {
 /// If the text is malformed or the duration is too long.
 pub fn parse_duration(text: &str) -> Result<Duration, DurationError> {
     // humantime panics if the parts add up to exactly 2⁶⁴ seconds, which takes more digits than this.
-    const DIGITS_MAX: usize = 21;
-    if text.bytes().filter(u8::is_ascii_digit).count() > DIGITS_MAX {
+    const MAX_DIGITS: usize = 21;
+    if text.bytes().filter(u8::is_ascii_digit).count() > MAX_DIGITS {
         return Err(DurationError::NumberOverflow);
     }
     humantime::parse_duration(text)

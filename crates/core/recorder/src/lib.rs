@@ -14,7 +14,7 @@ mod truth;
 mod validity;
 
 pub use self::{
-    collector::detection::RECOVERY_WAIT_MIN,
+    collector::detection::MIN_RECOVERY_WAIT,
     input::*,
     recorder::{EarlierRuns, InitialState, RecentWriteStats, Recorder},
     traffic::{

@@ -61,7 +61,7 @@ pub(crate) const CONTROL: [MessageCategory; 3] =
     [MessageCategory::Announce, MessageCategory::Pull, MessageCategory::Digest];
 
 /// A cluster without any messages for this time is silent.
-const SILENCE_MIN: Duration = Duration::from_secs(10);
+const MIN_SILENCE: Duration = Duration::from_secs(10);
 
 impl<'a> Traffic<'a> {
     /// The traffic between two snapshots, without readings in between.
@@ -182,7 +182,7 @@ impl<'a> Traffic<'a> {
         let length = (self.after.at - self.before.at) / self.parts.len().max(1) as u32;
         let silent = self.parts.iter().rev().take_while(|part| part.traffic_counters.packets == 0).count();
         let begins = length * (self.parts.len() - silent) as u32;
-        (length * silent as u32 >= SILENCE_MIN && silent < self.parts.len()).then_some(begins)
+        (length * silent as u32 >= MIN_SILENCE && silent < self.parts.len()).then_some(begins)
     }
 
     /// Each node's traffic, indexed by ID.

@@ -28,7 +28,7 @@ use crate::layout::featured::card_heading;
 pub(crate) const STYLESHEET: &str = include_str!("chart/charts.css");
 
 /// The maximum number of lines in a chart, which is the number of colors that any name can have.
-const VARIANTS_MAX: usize = 16;
+const MAX_VARIANTS: usize = 16;
 
 /// A chart's dimensions, in CSS pixels.
 #[derive(Clone, Copy, Debug)]

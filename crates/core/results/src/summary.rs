@@ -230,10 +230,10 @@ impl Summary {
 
     /// Whether its report shows the histograms of each row. Those of a large sweep could take gigabytes.
     pub fn shows_histograms(&self) -> bool {
-        const ROWS_MAX: usize = 16;
+        const MAX_ROWS: usize = 16;
         match self.kind {
             SummaryKind::Load(_) => false,
-            SummaryKind::Runs | SummaryKind::Diff => !self.is_sweep() || self.rows.len() <= ROWS_MAX,
+            SummaryKind::Runs | SummaryKind::Diff => !self.is_sweep() || self.rows.len() <= MAX_ROWS,
         }
     }
 

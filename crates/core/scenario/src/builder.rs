@@ -30,7 +30,7 @@ use crate::{
 };
 
 /// Maximum number of segments in a key path. Deeply nested tables would overflow the stack.
-const DEPTH_MAX: usize = 8;
+const MAX_DEPTH: usize = 8;
 
 /// Builds a scenario by applying layers (presets, files and overrides) on top of the defaults.
 ///
@@ -207,7 +207,7 @@ impl ScenarioBuilder {
             return Err(Error::input(format!("invalid setting `{}`", setting.escape_debug()))
                 .hint("expected `key=value`, such as `node.fanout=4`"));
         }
-        if path.split('.').count() > DEPTH_MAX {
+        if path.split('.').count() > MAX_DEPTH {
             return Err(unknown_key_error(path, path, &self.protocols));
         }
 

@@ -7,7 +7,7 @@ use rumormill_protocol::{NodeId, RandomStream, derive_seed, seeded_rng};
 
 use crate::{Case, FaultPlan, Phases, Scenario};
 
-const CRASHES_MAX: usize = 30;
+const MAX_CRASHES: usize = 30;
 
 /// One in this many nodes crashes in a round.
 const NODES_PER_CRASH: usize = 10;
@@ -62,7 +62,7 @@ impl Case {
 
         // Seed nodes crash only if there are too few others.
         victims.sort_by_key(|node| self.plan.seeds.contains(node));
-        victims.truncate((live_nodes.len() / NODES_PER_CRASH).clamp(1, CRASHES_MAX));
+        victims.truncate((live_nodes.len() / NODES_PER_CRASH).clamp(1, MAX_CRASHES));
         victims
     }
 

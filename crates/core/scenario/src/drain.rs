@@ -5,10 +5,10 @@ use std::time::Duration;
 use crate::{Phases, Scenario};
 
 /// Even a fast protocol relies on retransmission and repair timers of about a second.
-const ROUND_MIN: Duration = Duration::from_secs(1);
+const MIN_ROUND: Duration = Duration::from_secs(1);
 
-const DRAIN_ROUNDS_MAX: u32 = 300;
-const DRAIN_MAX: Duration = Duration::from_secs(60 * 60);
+const MAX_DRAIN_ROUNDS: u32 = 300;
+const MAX_DRAIN: Duration = Duration::from_secs(60 * 60);
 
 /// At this loss rate, most round trips fail.
 const HEAVY_LOSS: f64 = 0.3;
@@ -16,10 +16,10 @@ const HEAVY_LOSS: f64 = 0.3;
 impl Scenario {
     /// How long a run may continue past `phases.cool_down`.
     pub fn drain_duration_max(&self) -> Duration {
-        if self.phases.cool_down < Phases::FULL_COOL_DOWN_MIN {
+        if self.phases.cool_down < Phases::MIN_FULL_COOL_DOWN {
             return Duration::ZERO;
         }
-        (self.round_duration() * DRAIN_ROUNDS_MAX).min(DRAIN_MAX)
+        (self.round_duration() * MAX_DRAIN_ROUNDS).min(MAX_DRAIN)
     }
 
     /// A generous estimate of one gossip round: the longest protocol interval of any node, a round trip, and
@@ -29,7 +29,7 @@ impl Scenario {
     }
 
     fn longest_interval(&self) -> Duration {
-        let mut interval = ROUND_MIN;
+        let mut interval = MIN_ROUND;
         for subject in self.subjects() {
             let sync_interval = subject.sync.as_ref().and_then(|sync| sync.interval);
             interval = interval.max(subject.period).max(sync_interval.unwrap_or(subject.gossip_interval));
@@ -40,7 +40,7 @@ impl Scenario {
     /// Whether the network alone can keep live nodes apart, by making their handshakes and probes time out.
     pub fn has_poor_links(&self) -> bool {
         !self.transfer_duration().is_zero()
-            || 2 * self.delay_max() >= ROUND_MIN
+            || 2 * self.delay_max() >= MIN_ROUND
             || self.network.loss >= HEAVY_LOSS
     }
 

@@ -8,14 +8,14 @@ use crate::{Case, FaultKind, Mode};
 
 /// The largest cluster for which `auto` chooses QUIC fidelity. Simulating full state packet by packet is
 /// quadratic in the cluster size, and takes about a minute per run at this limit.
-pub const AUTO_QUIC_NODES_MAX: usize = 200;
+pub const MAX_AUTO_QUIC_NODES: usize = 200;
 
 /// With longer round trips, the congestion window spreads messages out enough to affect convergence.
-const LAN_DELAY_MAX: Duration = Duration::from_millis(5);
+const MAX_LAN_DELAY: Duration = Duration::from_millis(5);
 
 /// Larger writes approach QUIC's initial congestion window of 12 kB, beyond which a hop can take an extra
 /// round trip even on a LAN.
-const SMALL_WRITE_BYTES_MAX: usize = 10_000;
+const MAX_SMALL_WRITE_BYTES: usize = 10_000;
 
 choices! {
     /// The level of detail in a simulation.
@@ -33,7 +33,7 @@ choices! {
 impl Case {
     /// What `auto` stands for.
     pub(crate) fn auto_fidelity(&self) -> Fidelity {
-        let is_affordable = self.cluster.nodes <= AUTO_QUIC_NODES_MAX;
+        let is_affordable = self.cluster.nodes <= MAX_AUTO_QUIC_NODES;
         if is_affordable && self.needs_quic_fidelity() { Fidelity::Quic } else { Fidelity::Message }
     }
 
@@ -47,8 +47,8 @@ impl Case {
             || self.network.reorder > 0.0
             || self.faults.iter().any(|fault| disrupts_connections(fault.kind))
             || self.is_single_catch_up()
-            || self.longest_write().is_some_and(|(_, bytes)| bytes > SMALL_WRITE_BYTES_MAX)
-            || self.largest_burst_bytes() > SMALL_WRITE_BYTES_MAX
+            || self.longest_write().is_some_and(|(_, bytes)| bytes > MAX_SMALL_WRITE_BYTES)
+            || self.largest_burst_bytes() > MAX_SMALL_WRITE_BYTES
     }
 
     /// Whether the simulator may deliver several messages as one, because nothing splits, queues or drops
@@ -67,7 +67,7 @@ impl Case {
             || !self.cluster.cpu_per_packet.is_zero();
         let has_special_paths = network.between.iter().any(|link| link.loss.is_some() || link.rate.is_some());
 
-        network.loss == 0.0 && !has_queues && !has_special_paths && self.delay_max() <= LAN_DELAY_MAX
+        network.loss == 0.0 && !has_queues && !has_special_paths && self.delay_max() <= MAX_LAN_DELAY
     }
 }
 

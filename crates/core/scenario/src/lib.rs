@@ -54,10 +54,10 @@ pub use differences::{
     KeyDifference, Setting, changed_settings, differences, explicit_differences, explicit_settings,
 };
 pub use fault::{Direction, Fault, FaultKind, FaultSettings, HostState, RecurrenceTiming, RestartAddress};
-pub use fidelity::{AUTO_QUIC_NODES_MAX, Fidelity};
+pub use fidelity::{Fidelity, MAX_AUTO_QUIC_NODES};
 pub use group::Group;
 pub use keys::{ScenarioKey, Shape, keys, schema::json_schema, search::search};
-pub use limits::REAL_FULL_STATE_NODES_MAX;
+pub use limits::MAX_REAL_FULL_STATE_NODES;
 pub use matrix::Matrix;
 pub use mode::{BackendKind, Clock, Mode};
 pub use node_selector::NodeSelector;
@@ -74,7 +74,7 @@ pub use settings::{
     cluster::{Boot, ClusterSettings, Owners, TYPICAL_CPU_PER_PACKET},
     network::{CongestionControl, NetworkSettings},
     phases::Phases,
-    workload::{MeasuredNodes, WRITES_PER_SECOND_MAX, WorkloadSettings},
+    workload::{MAX_WRITES_PER_SECOND, MeasuredNodes, WorkloadSettings},
 };
 pub use stages::WriteStage;
 pub use topology::topologies;

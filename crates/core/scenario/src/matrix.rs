@@ -15,7 +15,7 @@ use crate::{
 pub(crate) const EXPECTED: &str = r#"a table of lists such as {"node.fanout" = [2, 3]}"#;
 
 /// Limit on cases × repetitions.
-const RUNS_MAX: u64 = 10_000;
+const MAX_RUNS: u64 = 10_000;
 
 const PROTOCOL: &str = key::PROTOCOL.path;
 const SYNC: &str = key::SYNC.path;
@@ -72,16 +72,16 @@ impl ScenarioBuilder {
     fn combination_count(&self) -> Result<usize, Error> {
         let lengths = self.expanded_axes.iter().map(|axis| axis.values.len());
         let count = lengths.clone().fold(1, usize::saturating_mul);
-        if count > Matrix::CASES_MAX {
+        if count > Matrix::MAX_CASES {
             let product = Vec::from_iter(lengths.map(|length| length.to_string())).join(" × ");
-            let problem = format!("expands to {product} cases (the maximum is {})", Matrix::CASES_MAX);
+            let problem = format!("expands to {product} cases (the maximum is {})", Matrix::MAX_CASES);
             return Err(Error::conflict("matrix", problem, "sweep fewer values"));
         }
 
         let repetitions = self.get("repetitions").and_then(Value::as_integer).map_or(1, i64::unsigned_abs);
-        if count as u64 * repetitions > RUNS_MAX {
+        if count as u64 * repetitions > MAX_RUNS {
             let problem = format!(
-                "is {repetitions}, which results in {count} × {repetitions} runs (the maximum is {RUNS_MAX})"
+                "is {repetitions}, which results in {count} × {repetitions} runs (the maximum is {MAX_RUNS})"
             );
             return Err(Error::conflict("repetitions", problem, "lower it, or sweep fewer values"));
         }
@@ -162,7 +162,7 @@ fn at_point(point: &[(String, String)], error: Error) -> Error {
 
 impl Matrix {
     /// The maximum number of combinations.
-    pub const CASES_MAX: usize = 1_000;
+    pub const MAX_CASES: usize = 1_000;
 
     fn resolve(&mut self, mut builder: ScenarioBuilder) -> Result<Case, Error> {
         let scenario = builder.settings()?;

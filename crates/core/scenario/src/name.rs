@@ -25,12 +25,12 @@ impl Syntax for Name {
 }
 
 /// Maximum length of a scenario's name, which is part of a directory name.
-const NAME_BYTES_MAX: usize = 64;
+const MAX_NAME_BYTES: usize = 64;
 
 /// Whether `text` is a valid scenario or zone name.
 pub(crate) fn is_name(text: &str) -> bool {
     let bytes = text.as_bytes();
     bytes.first().is_some_and(u8::is_ascii_alphanumeric)
-        && bytes.len() <= NAME_BYTES_MAX
+        && bytes.len() <= MAX_NAME_BYTES
         && bytes.iter().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(byte))
 }

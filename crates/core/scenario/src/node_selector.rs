@@ -10,7 +10,7 @@ use schemars::Schema;
 use smart_default::SmartDefault;
 use toml::Value;
 
-use crate::limits::NODES_MAX;
+use crate::limits::MAX_NODES;
 
 /// A selection of nodes, such as a fault's targets or a group's members.
 #[derive(Clone, Debug, PartialEq, SmartDefault)]
@@ -158,7 +158,7 @@ fn range(value: &Value) -> Option<RangeInclusive<u32>> {
     let (first, last) = value.as_str()?.split_once('-')?;
     let first = first.parse().ok()?;
     let last = last.parse().ok()?;
-    (first <= last && (last as usize) < NODES_MAX).then_some(first..=last)
+    (first <= last && (last as usize) < MAX_NODES).then_some(first..=last)
 }
 
 fn is_zone_or_range(value: &Value) -> bool {

@@ -21,7 +21,7 @@ use crate::{
 };
 
 /// Maximum edit distance at which an unknown name is treated as a typo.
-const TYPO_DISTANCE_MAX: usize = 2;
+const MAX_TYPO_DISTANCE: usize = 2;
 
 /// The name of our own protocol, which is the default.
 pub const RUMORMILL: &str = "rumormill";
@@ -120,7 +120,7 @@ impl Protocols {
         }
 
         let intended =
-            self.iter().find(|protocol| strsim::osa_distance(protocol.name(), &name) <= TYPO_DISTANCE_MAX)?;
+            self.iter().find(|protocol| strsim::osa_distance(protocol.name(), &name) <= MAX_TYPO_DISTANCE)?;
         Some(format!("did you mean `{}`?", intended.name()))
     }
 

@@ -22,10 +22,10 @@ pub struct Rate {
 const UNITS: [(&str, u64); 3] = [("kbit", 1_000), ("mbit", 1_000_000), ("gbit", 1_000_000_000)];
 
 /// 1 kbit/s.
-const BITS_PER_SECOND_MIN: u64 = 1_000;
+const MIN_BITS_PER_SECOND: u64 = 1_000;
 
 /// 1,000 Gbit/s.
-const BITS_PER_SECOND_MAX: u64 = 1_000_000_000_000;
+const MAX_BITS_PER_SECOND: u64 = 1_000_000_000_000;
 
 impl Rate {
     /// The allowed values in a scenario.
@@ -48,7 +48,7 @@ impl FromStr for Rate {
 
         let bytes = parse_bytes_per_second(text).map_err(|_| ParseRateError)?;
         match to_integer((bytes * 8.0).round()) {
-            Some(bits @ BITS_PER_SECOND_MIN..=BITS_PER_SECOND_MAX) => {
+            Some(bits @ MIN_BITS_PER_SECOND..=MAX_BITS_PER_SECOND) => {
                 Ok(Self { bits_per_second: Some(bits) })
             }
             _ => Err(ParseRateError),

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use rumormill_protocol::{Error, ZONES_MAX};
+use rumormill_protocol::{Error, MAX_ZONES};
 use toml::{Table, Value};
 
 use crate::{
@@ -188,8 +188,8 @@ impl Regions {
 
         let known = self.names.iter().position(|known| *known == name);
         if known.is_none() {
-            if self.names.len() == ZONES_MAX {
-                return Err(file.error(cell, "too many regions").hint(format!("use at most {ZONES_MAX}")));
+            if self.names.len() == MAX_ZONES {
+                return Err(file.error(cell, "too many regions").hint(format!("use at most {MAX_ZONES}")));
             }
             self.names.push(name);
         }
@@ -413,7 +413,7 @@ mod tests {
         let errors = testing::errors(cases, |text| scenario(text).expect_err(text));
         expect_file!["snapshots/regions.txt"].assert_eq(&errors);
 
-        let many = (0..=ZONES_MAX).map(|number| format!(",r{number}")).collect::<String>();
+        let many = (0..=MAX_ZONES).map(|number| format!(",r{number}")).collect::<String>();
         let error = scenario(&format!("ms{many}\n")).expect_err("too many");
         assert!(error.message.contains("line 1, column 66:"), "{error}");
     }

@@ -10,15 +10,15 @@ use crate::Case;
 const REPETITIONS: u64 = 3;
 
 /// Larger clusters and longer phases are expensive, and average over more samples within one run.
-const REPEATED_NODES_MAX: usize = 300;
-const REPEATED_DURATION_MAX: Duration = Duration::from_secs(300);
+const MAX_REPEATED_NODES: usize = 300;
+const MAX_REPEATED_DURATION: Duration = Duration::from_secs(300);
 
 impl Case {
     /// The number of runs. The default is three for a small simulated or stepped cluster, otherwise one.
     pub fn repetition_count(&self) -> u64 {
         let is_cheap = !self.mode().is_real_time()
-            && self.cluster.nodes <= REPEATED_NODES_MAX
-            && self.phases.measure <= REPEATED_DURATION_MAX;
+            && self.cluster.nodes <= MAX_REPEATED_NODES
+            && self.phases.measure <= MAX_REPEATED_DURATION;
         self.repetitions.unwrap_or(if is_cheap { REPETITIONS } else { 1 })
     }
 

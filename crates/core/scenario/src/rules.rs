@@ -7,16 +7,16 @@ use rumormill_protocol::Error;
 
 use crate::{
     BackendKind, Boot, Case, FaultKind, NodeSelector, Scenario, group,
-    limits::{JOINING_NODES_MAX, KEYS_PER_NODE_MAX, STATE_BYTES_MAX},
+    limits::{MAX_JOINING_NODES, MAX_KEYS_PER_NODE, MAX_STATE_BYTES},
 };
 
 /// Limit on the total across all `[[write]]` entries, which are planned in memory before the run.
-const FIXED_WRITES_MAX: f64 = 1e6;
+const MAX_FIXED_WRITES: f64 = 1e6;
 
 /// The maximum number of consensus slots in the measured phase. The recorder tracks each slot at each node.
-const PROPOSALS_MAX: f64 = 1e4;
+const MAX_PROPOSALS: f64 = 1e4;
 /// Limit on writes in a run with hot keys, because the recorder compares them pairwise.
-const HOT_KEY_WRITES_MAX: f64 = 20_000.0;
+const MAX_HOT_KEY_WRITES: f64 = 20_000.0;
 
 /// Checks what planning assumes.
 pub(super) fn check(scenario: &Scenario) -> Result<(), Error> {
@@ -32,23 +32,23 @@ pub(super) fn check(scenario: &Scenario) -> Result<(), Error> {
 /// Checks the limits on what the user's phases add up to. A longer warm-up or load step may exceed them.
 pub(super) fn check_totals(scenario: &Scenario) -> Result<(), Error> {
     let proposals = scenario.workload.proposals_per_second * scenario.phases.measure.as_secs_f64();
-    if proposals > PROPOSALS_MAX {
+    if proposals > MAX_PROPOSALS {
         let rate = scenario.workload.proposals_per_second;
         let problem =
-            format!("is {rate}, which adds up to {proposals:.0} proposals (the maximum is {PROPOSALS_MAX})");
+            format!("is {rate}, which adds up to {proposals:.0} proposals (the maximum is {MAX_PROPOSALS})");
         return conflict("workload.proposals_per_second", problem, "lower it, or shorten `phases.measure`");
     }
 
     let fixed = scenario.fixed_writes().count;
-    if fixed as f64 > FIXED_WRITES_MAX {
-        let problem = format!("adds up to {fixed} writes (the maximum is {FIXED_WRITES_MAX})");
+    if fixed as f64 > MAX_FIXED_WRITES {
+        let problem = format!("adds up to {fixed} writes (the maximum is {MAX_FIXED_WRITES})");
         return conflict("write.count", problem, "lower it, or remove some `[[write]]` entries");
     }
 
     let all = scenario.random_write_count() + fixed as f64;
-    if scenario.workload.hot_keys > 0 && all > HOT_KEY_WRITES_MAX {
+    if scenario.workload.hot_keys > 0 && all > MAX_HOT_KEY_WRITES {
         let problem = format!(
-            "is {}, which limits the run to {HOT_KEY_WRITES_MAX} writes, but it has {all:.0}",
+            "is {}, which limits the run to {MAX_HOT_KEY_WRITES} writes, but it has {all:.0}",
             scenario.workload.hot_keys
         );
         let hint = "set it to 0, lower `workload.writes_per_second`, or shorten `phases.warm_up` or \
@@ -89,8 +89,8 @@ fn state(scenario: &Case) -> Result<(), Error> {
     }
 
     // The constant value and the hot keys that a node writes count toward its limit.
-    let hot_keys = scenario.workload.hot_keys.min(HOT_KEY_WRITES_MAX as usize);
-    let keys_max = KEYS_PER_NODE_MAX - hot_keys - usize::from(cluster.constant_bytes > 0);
+    let hot_keys = scenario.workload.hot_keys.min(MAX_HOT_KEY_WRITES as usize);
+    let keys_max = MAX_KEYS_PER_NODE - hot_keys - usize::from(cluster.constant_bytes > 0);
     if cluster.keys_per_node > keys_max {
         let problem = format!(
             "is {}, but `workload.hot_keys` and `cluster.constant_bytes` leave room for only {keys_max}",
@@ -102,10 +102,10 @@ fn state(scenario: &Case) -> Result<(), Error> {
     let growth_bytes = scenario.workload.write_bytes.saturating_sub(cluster.value_bytes);
     let state_bytes =
         scenario.stored_data().bytes + scenario.owner_count() * cluster.keys_per_node * growth_bytes;
-    if state_bytes > STATE_BYTES_MAX {
+    if state_bytes > MAX_STATE_BYTES {
         let problem = format!(
             "is {}, so {} nodes would store up to {state_bytes} bytes in {}-byte values (the maximum is \
-             {STATE_BYTES_MAX})",
+             {MAX_STATE_BYTES})",
             cluster.keys_per_node,
             scenario.owner_count(),
             cluster.value_bytes + growth_bytes
@@ -120,8 +120,8 @@ fn state(scenario: &Case) -> Result<(), Error> {
         write.count.max(cluster.keys_per_node) * write.bytes.unwrap_or(scenario.workload.write_bytes)
     });
     let stored = fixed_bytes.min(nodes * bytes_per_node.max().unwrap_or(0));
-    if stored > STATE_BYTES_MAX {
-        let problem = format!("results in up to {stored} bytes of state (the maximum is {STATE_BYTES_MAX})");
+    if stored > MAX_STATE_BYTES {
+        let problem = format!("results in up to {stored} bytes of state (the maximum is {MAX_STATE_BYTES})");
         return conflict("write.count", problem, "lower `write.count` or `write.bytes`");
     }
 
@@ -140,8 +140,8 @@ fn churn(scenario: &Scenario) -> Result<(), Error> {
         }
         storm_nodes = storm_nodes.saturating_add(fault.nodes.count(scenario.cluster.nodes));
     }
-    if storm_nodes as f64 > JOINING_NODES_MAX {
-        let problem = format!("adds {storm_nodes} nodes (the maximum is {JOINING_NODES_MAX})");
+    if storm_nodes as f64 > MAX_JOINING_NODES {
+        let problem = format!("adds {storm_nodes} nodes (the maximum is {MAX_JOINING_NODES})");
         return conflict("fault.nodes", problem, "use smaller or fewer `join_storm` faults");
     }
 
@@ -150,9 +150,9 @@ fn churn(scenario: &Scenario) -> Result<(), Error> {
         ("workload.leaves_per_second", scenario.workload.leaves_per_second),
     ] {
         let churned_nodes = rate * measure;
-        if churned_nodes > JOINING_NODES_MAX {
+        if churned_nodes > MAX_JOINING_NODES {
             let problem = format!(
-                "is {rate}, which adds up to {churned_nodes:.0} nodes (the maximum is {JOINING_NODES_MAX})"
+                "is {rate}, which adds up to {churned_nodes:.0} nodes (the maximum is {MAX_JOINING_NODES})"
             );
             return conflict(key, problem, "lower it, or shorten `phases.measure`");
         }
@@ -217,10 +217,10 @@ fn fixed_writes(scenario: &Scenario) -> Result<(), Error> {
         }
 
         let bytes = write.all_bytes(scenario);
-        if bytes > STATE_BYTES_MAX {
+        if bytes > MAX_STATE_BYTES {
             let count = write.count;
             let problem =
-                format!("is {count}, which adds up to {bytes} bytes (the maximum is {STATE_BYTES_MAX})");
+                format!("is {count}, which adds up to {bytes} bytes (the maximum is {MAX_STATE_BYTES})");
             return conflict("write.count", problem, "lower `write.count` or `write.bytes`");
         }
     }

@@ -13,7 +13,7 @@ use crate::{Boot, Case, NodeSelector, Scenario};
 
 pub(crate) const KEY: &str = "cluster.seeds";
 
-pub(crate) const SEEDS_MAX: usize = 64;
+pub(crate) const MAX_SEEDS: usize = 64;
 
 /// The nodes that others join through.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -47,7 +47,7 @@ impl Syntax for Seeds {
             NodeSelector::Nodes(nodes) => Self::Listed(BTreeSet::from_iter(nodes).into_iter().collect()),
             _ => return None,
         };
-        (1..=SEEDS_MAX).contains(&seeds.count()).then_some(seeds)
+        (1..=MAX_SEEDS).contains(&seeds.count()).then_some(seeds)
     }
 
     fn write(seeds: Self) -> Value {

@@ -11,7 +11,7 @@ pub(crate) mod workload;
 use std::{collections::BTreeMap, time::Duration};
 
 use rumormill_protocol::{
-    Subject, ZONES_MAX,
+    MAX_ZONES, Subject,
     settings::{As, Integer},
 };
 use schemars::JsonSchema;
@@ -58,7 +58,7 @@ pub struct Scenario {
     /// The nodes and their state.
     pub cluster: ClusterSettings,
     /// Zones and regions.
-    #[schemars(length(max = ZONES_MAX), extend("x-example" = r#"[{name = "a", nodes = "50%"}, …]"#))]
+    #[schemars(length(max = MAX_ZONES), extend("x-example" = r#"[{name = "a", nodes = "50%"}, …]"#))]
     pub zones: Vec<Zone>,
     /// The protocol's own settings.
     #[serde(with = "As::<ProtocolSettings>")]

@@ -11,11 +11,11 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use smart_default::SmartDefault;
 
-use crate::{Scenario, ScenarioBuilder, WRITES_PER_SECOND_MAX};
+use crate::{MAX_WRITES_PER_SECOND, Scenario, ScenarioBuilder};
 
 pub(crate) const KEY: &str = "stage";
 
-const STAGES_MAX: usize = 1_000;
+const MAX_STAGES: usize = 1_000;
 
 /// `[[stage]]`: a segment of the measured phase with its own write rate.
 #[derive(Clone, Debug, PartialEq, SmartDefault, Serialize, Deserialize, JsonSchema)]
@@ -28,7 +28,7 @@ pub struct WriteStage {
     #[serde(with = "Interval")]
     pub duration: Duration,
     /// Cluster-wide write rate. With `ramp`, this is the target rate at the end of the stage.
-    #[serde(with = "Number::<0, { WRITES_PER_SECOND_MAX as u32 }>")]
+    #[serde(with = "Number::<0, { MAX_WRITES_PER_SECOND as u32 }>")]
     pub writes_per_second: f64,
     /// Ramp linearly from the previous rate instead of switching immediately.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
@@ -37,7 +37,7 @@ pub struct WriteStage {
 
 impl WriteStage {
     /// The maximum number of stages in a scenario.
-    pub const COUNT_MAX: usize = STAGES_MAX;
+    pub const MAX_COUNT: usize = MAX_STAGES;
 
     /// A stage with a constant rate.
     pub const fn constant(duration: Duration, writes_per_second: f64) -> Self {
@@ -74,9 +74,9 @@ impl Scenario {
         }
 
         let total: Duration = self.stages.iter().map(|stage| stage.duration).sum();
-        if self.stages.len() > STAGES_MAX || total > Duration::from_millis(DAY) {
+        if self.stages.len() > MAX_STAGES || total > Duration::from_millis(DAY) {
             let problem = format!(
-                "has {} entries lasting {} in total (the maximum is {STAGES_MAX} entries and one day)",
+                "has {} entries lasting {} in total (the maximum is {MAX_STAGES} entries and one day)",
                 self.stages.len(),
                 format_duration(total)
             );

@@ -30,7 +30,7 @@ impl ScenarioBuilder {
             // Round up to whole burst intervals, so that warm-up bursts match the measured ones.
             needed = burst_interval.mul_f64(needed.div_duration_f64(burst_interval).ceil());
         }
-        needed.min(Phases::AUTO_WARM_UP_MAX).max(shortest)
+        needed.min(Phases::MAX_AUTO_WARM_UP).max(shortest)
     }
 }
 

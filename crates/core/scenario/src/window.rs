@@ -18,13 +18,13 @@ const AUTO: &str = "auto";
 /// The default protocol's longest cycle is its broadcast tree rebuild, after both 30 s and 64 writes. These
 /// minimums are slightly higher so that the window covers the whole rebuild. At 10 writes/s, three such runs
 /// yield enough samples for a p99.
-const DURATION_MIN: Duration = Duration::from_secs(35);
-const WRITES_MIN: f64 = 70.0;
+const MIN_DURATION: Duration = Duration::from_secs(35);
+const MIN_WRITES: f64 = 70.0;
 
 /// Caps how far a low write rate can extend the phase.
-const WAIT_FOR_WRITES_SECONDS_MAX: f64 = 100.0;
+const MAX_WAIT_FOR_WRITES_SECONDS: f64 = 100.0;
 
-const DURATION_MAX: Duration = Duration::from_secs(300);
+const MAX_DURATION: Duration = Duration::from_secs(300);
 
 /// The syntax of `phases.measure`. Until the builder resolves it, `"auto"` is zero.
 pub(crate) struct Window;
@@ -48,12 +48,12 @@ impl Syntax for Window {
 impl Scenario {
     /// The derived length. It doesn't depend on the sync strategy, so that all rows of a comparison share it.
     pub(crate) fn auto_window(&self) -> Duration {
-        let mut window = DURATION_MIN;
+        let mut window = MIN_DURATION;
 
         let rate = self.workload.writes_per_second;
         if rate > 0.0 {
             window = window
-                .max(Duration::from_secs_f64((WRITES_MIN / rate).min(WAIT_FOR_WRITES_SECONDS_MAX).ceil()));
+                .max(Duration::from_secs_f64((MIN_WRITES / rate).min(MAX_WAIT_FOR_WRITES_SECONDS).ceil()));
         }
 
         let sync_interval =
@@ -64,7 +64,7 @@ impl Scenario {
         if !burst_interval.is_zero() {
             window = burst_interval.mul_f64(window.div_duration_f64(burst_interval).ceil());
         }
-        window.min(DURATION_MAX)
+        window.min(MAX_DURATION)
     }
 }
 

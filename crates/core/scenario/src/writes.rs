@@ -13,7 +13,7 @@ use toml::Value;
 
 use crate::{
     Scenario,
-    limits::{NODES_MAX, WRITE_BYTES_MAX},
+    limits::{MAX_NODES, MAX_WRITE_BYTES},
     node_selector::ZONE,
     workload::sizes::WRITE_BYTES,
 };
@@ -38,7 +38,7 @@ pub struct FixedWrites {
     #[serde(with = "Integer::<1, 10_000>")]
     pub count: usize,
     /// Value size in bytes, at most 64 KiB for the built-in node. Defaults to `workload.write_bytes`.
-    #[serde(with = "Integer::<1, WRITE_BYTES_MAX>")]
+    #[serde(with = "Integer::<1, MAX_WRITE_BYTES>")]
     pub bytes: Option<usize>,
 }
 
@@ -63,7 +63,7 @@ impl Syntax for Writer {
     fn read(value: &Value) -> Option<Self> {
         match value.as_str().and_then(|text| text.strip_prefix(ZONE)) {
             Some(zone) => Some(Self::Zone(zone.to_owned())),
-            None => IntegerIn::<0, NODES_MAX, u32>::read(value).map(NodeId).map(Self::Node),
+            None => IntegerIn::<0, MAX_NODES, u32>::read(value).map(NodeId).map(Self::Node),
         }
     }
 

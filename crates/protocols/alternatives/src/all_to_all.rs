@@ -91,10 +91,10 @@ pub enum AllToAllBody {
 }
 
 /// Maximum number of real nodes in a full mesh, limited by memory and handshake cost.
-const REAL_NODES_MAX: usize = 250;
+const MAX_REAL_NODES: usize = 250;
 
 /// The maximum number of simulated nodes in a full mesh.
-const SIMULATED_NODES_MAX: usize = 2_000;
+const MAX_SIMULATED_NODES: usize = 2_000;
 
 /// Estimated fixed memory per simulated node.
 const BYTES_PER_NODE: f64 = 0.0;
@@ -110,7 +110,7 @@ impl ProtocolSpec for AllToAll {
     }
 
     fn limits(timing: &BaselineTiming, cluster: &ClusterShape) -> Result<PoolConfig, Error> {
-        let nodes_max = if cluster.is_simulated { SIMULATED_NODES_MAX } else { REAL_NODES_MAX };
+        let nodes_max = if cluster.is_simulated { MAX_SIMULATED_NODES } else { MAX_REAL_NODES };
         if cluster.total_nodes > nodes_max {
             return Err(Error::input(format!(
                 "{}, but the full mesh of all-to-all is limited to {nodes_max} nodes on backend `{}`",

@@ -33,10 +33,10 @@ const GOSSIP_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Maximum processing time of a round. It matters because it pushes two rounds just past the default
 /// `fd_max_interval` of 2 s.
-const ROUND_TIME_MAX: Duration = Duration::from_millis(2);
+const MAX_ROUND_TIME: Duration = Duration::from_millis(2);
 
 /// Maximum cluster size. Every SYN lists all members, so simulation time grows quadratically.
-const NODES_MAX: usize = 4_000;
+const MAX_NODES: usize = 4_000;
 
 /// Estimated fixed memory per simulated node.
 const BYTES_PER_NODE: f64 = 0.0;
@@ -106,10 +106,10 @@ impl ProtocolSpec for Cassandra {
             .require_virtual_time(Self::NAME)
             .map_err(|error| error.hint("for real nodes, use `--program cassandra`"))?;
 
-        if cluster.total_nodes > NODES_MAX {
+        if cluster.total_nodes > MAX_NODES {
             let size = cluster.describe_size();
             return Err(Error::input(format!(
-                "{size}, but the cassandra model supports at most {NODES_MAX} nodes"
+                "{size}, but the cassandra model supports at most {MAX_NODES} nodes"
             ))
             .hint("lower `cluster.nodes`"));
         }
@@ -172,7 +172,7 @@ impl Protocol for Cassandra {
     fn handle_timeout(&mut self, now: Time) {
         // A node that was paused does not make up for the rounds that it missed.
         if self.next_round.is_some_and(|due| due <= now) {
-            self.next_round = Some(now + ROUND_TIME_MAX.mul_f64(self.random.random()) + GOSSIP_INTERVAL);
+            self.next_round = Some(now + MAX_ROUND_TIME.mul_f64(self.random.random()) + GOSSIP_INTERVAL);
             self.links.redial(now);
             self.gossip(now);
             self.check_members(now);

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 pub(crate) const CHUNK_BYTES: usize = 64 * 1024;
 
 /// Upper bound on the encoded size of a write's counter and length prefixes.
-const WRITE_OVERHEAD_BYTES_MAX: usize = 16;
+const MAX_WRITE_OVERHEAD_BYTES: usize = 16;
 
 /// The envelope around a baseline's message body.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -41,7 +41,7 @@ impl KeyWrite {
 
     /// Upper bound on the encoded size.
     pub(crate) fn bytes_max(&self) -> usize {
-        self.key.len() + self.value.len() + WRITE_OVERHEAD_BYTES_MAX
+        self.key.len() + self.value.len() + MAX_WRITE_OVERHEAD_BYTES
     }
 }
 

@@ -81,12 +81,12 @@ pub struct Foca {
 pub(crate) const PACKET_BYTES: usize = 1_150;
 
 /// Space for a write in a packet with the largest (IPv6) header.
-const WRITE_BYTES_MAX: usize = PACKET_BYTES - 90;
+const MAX_WRITE_BYTES: usize = PACKET_BYTES - 90;
 /// Space reserved for a key. Generated keys are shorter than this.
 const KEY_BYTES: usize = 12;
 
 /// Maximum cluster size, because boot time grows cubically.
-const NODES_MAX: usize = 2_000;
+const MAX_NODES: usize = 2_000;
 
 /// Estimated fixed memory per simulated node.
 const BYTES_PER_NODE: f64 = 0.0;
@@ -102,10 +102,10 @@ impl ProtocolSpec for Foca {
     }
 
     fn limits(_: &FocaSettings, cluster: &ClusterShape) -> Result<PoolConfig, Error> {
-        if cluster.total_nodes > NODES_MAX {
+        if cluster.total_nodes > MAX_NODES {
             let size = cluster.describe_size();
             return Err(Error::input(format!(
-                "{size}, but foca is limited to {NODES_MAX} nodes because it scans all members for every \
+                "{size}, but foca is limited to {MAX_NODES} nodes because it scans all members for every \
                  message"
             ))
             .hint("lower `cluster.nodes`"));
@@ -265,7 +265,7 @@ impl Foca {
     }
 
     fn put(&mut self, now: Time, request_id: u64, key: &Arc<str>, value: Value) {
-        if key.len() + value.len() > WRITE_BYTES_MAX {
+        if key.len() + value.len() > MAX_WRITE_BYTES {
             self.core.out.emit(Event::Rejected { request_id, rejection: RejectReason::ValueLength });
             return;
         }

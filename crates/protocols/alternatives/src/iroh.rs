@@ -54,7 +54,7 @@ impl Settings for IrohSettings {
             sends_single_writes: true,
             writes_are_events: true,
             may_lose_writes: true,
-            write_bytes_max: Some(self.max_message_size - WRITE_OVERHEAD_BYTES_MAX - KEY_BYTES),
+            write_bytes_max: Some(self.max_message_size - MAX_WRITE_OVERHEAD_BYTES - KEY_BYTES),
             ..Subject::default()
         }
     }
@@ -80,11 +80,11 @@ const WARM_JOINS_WITHIN: Duration = Duration::from_secs(1);
 /// for longer.
 const CLOSE_DELAY: Duration = Duration::from_millis(20);
 /// Maximum size of a write message without its key and value.
-const WRITE_OVERHEAD_BYTES_MAX: usize = 100;
+const MAX_WRITE_OVERHEAD_BYTES: usize = 100;
 /// Space reserved for a key. Generated keys are shorter than this.
 const KEY_BYTES: usize = 12;
 /// Larger messages are rejected by the decoder.
-const MESSAGE_BYTES_MAX: usize = 65_536;
+const MAX_MESSAGE_BYTES: usize = 65_536;
 /// Size of the length field before each message.
 const PREFIX_BYTES: usize = 4;
 /// Width of the per-generation write counter. The bits above it hold the generation.
@@ -148,7 +148,7 @@ impl Wire for IrohMessage {
 
     fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
         let message = bytes.get(PREFIX_BYTES..).ok_or(DecodeError::Truncated)?;
-        if message.len() > MESSAGE_BYTES_MAX {
+        if message.len() > MAX_MESSAGE_BYTES {
             return Err(DecodeError::TooLong);
         }
         let message = postcard::from_bytes(message).map_err(|_| DecodeError::Truncated)?;
@@ -313,7 +313,7 @@ impl Iroh {
     }
 
     fn put(&mut self, now: Time, request_id: u64, key: &str, value: &[u8]) {
-        let bytes_max = self.settings.max_message_size - WRITE_OVERHEAD_BYTES_MAX;
+        let bytes_max = self.settings.max_message_size - MAX_WRITE_OVERHEAD_BYTES;
         if key.len() + value.len() > bytes_max {
             self.outputs.push_back(Output::Event(Event::Rejected {
                 request_id,
@@ -375,7 +375,7 @@ impl Iroh {
 }
 
 fn encode_write(dot: Dot, key: &str, value: &[u8]) -> Vec<u8> {
-    let mut write = Vec::with_capacity(WRITE_OVERHEAD_BYTES_MAX + key.len() + value.len());
+    let mut write = Vec::with_capacity(MAX_WRITE_OVERHEAD_BYTES + key.len() + value.len());
     write.extend_from_slice(&dot.writer.to_wire());
     put_varint(&mut write, dot.counter);
     put_bytes(&mut write, key.as_bytes());

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 /// Maximum number of out-of-order writes to track per writer. Beyond this, the oldest gap counts as seen.
-const OUT_OF_ORDER_MAX: usize = 1 << 12;
+const MAX_OUT_OF_ORDER: usize = 1 << 12;
 
 /// The set of counters seen from one writer.
 #[derive(Debug)]
@@ -23,7 +23,7 @@ impl SeenCounters {
     pub(crate) fn insert(&mut self, counter: u64) -> bool {
         let is_new = counter > self.version && self.out_of_order.insert(counter);
         while let Some(&first) = self.out_of_order.first()
-            && (first - 1 == self.version || self.out_of_order.len() > OUT_OF_ORDER_MAX)
+            && (first - 1 == self.version || self.out_of_order.len() > MAX_OUT_OF_ORDER)
         {
             self.version = first;
             self.out_of_order.remove(&first);
@@ -49,8 +49,8 @@ mod tests {
     #[test]
     fn the_number_of_stored_writes_is_bounded() {
         let mut seen = SeenCounters::new(0);
-        assert!((1..=2 * OUT_OF_ORDER_MAX as u64).all(|half| seen.insert(2 * half)));
-        assert!(seen.out_of_order.len() <= OUT_OF_ORDER_MAX);
-        assert!(!seen.insert(2 * OUT_OF_ORDER_MAX as u64));
+        assert!((1..=2 * MAX_OUT_OF_ORDER as u64).all(|half| seen.insert(2 * half)));
+        assert!(seen.out_of_order.len() <= MAX_OUT_OF_ORDER);
+        assert!(!seen.insert(2 * MAX_OUT_OF_ORDER as u64));
     }
 }

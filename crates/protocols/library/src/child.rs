@@ -33,13 +33,13 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(60);
 /// The same after an interrupt. A responsive library keeps running, so that writes in flight can arrive.
 const INTERRUPTED_RESPONSE_TIMEOUT: Duration = Duration::from_millis(500);
 
-const RESPONSE_BYTES_MAX: usize = 256 << 20;
+const MAX_RESPONSE_BYTES: usize = 256 << 20;
 
 /// How often to check for a user interrupt while waiting for a response.
 const INTERRUPT_CHECK_INTERVAL_MS: u8 = 100;
 
 /// How much of the end of stderr is retained.
-const STDERR_BYTES_MAX: usize = 64 << 10;
+const MAX_STDERR_BYTES: usize = 64 << 10;
 
 /// How long to wait for the process to close stderr and exit.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(1);
@@ -48,7 +48,7 @@ const EXIT_TIMEOUT: Duration = Duration::from_secs(1);
 const LAST_LINES: usize = 5;
 
 /// Maximum length of a quoted line, in characters.
-pub(crate) const QUOTED_CHARS_MAX: usize = 200;
+pub(crate) const MAX_QUOTED_CHARS: usize = 200;
 
 /// The process groups of all running libraries.
 static GROUPS: Mutex<BTreeSet<i32>> = Mutex::new(BTreeSet::new());
@@ -101,7 +101,7 @@ impl fmt::Display for ReadError {
         match self {
             Self::Exited => out.write_str("exited unexpectedly"),
             Self::TimedOut(limit) => write!(out, "did not respond within {} s", limit.as_secs()),
-            Self::TooLong => write!(out, "sent a response larger than {} MiB", RESPONSE_BYTES_MAX >> 20),
+            Self::TooLong => write!(out, "sent a response larger than {} MiB", MAX_RESPONSE_BYTES >> 20),
             Self::Interrupted => out.write_str("was interrupted"),
         }
     }
@@ -176,7 +176,7 @@ impl ChildProcess {
             self.output.consume(taken);
 
             self.response_bytes += taken;
-            if self.response_bytes > RESPONSE_BYTES_MAX {
+            if self.response_bytes > MAX_RESPONSE_BYTES {
                 return Err(ReadError::TooLong);
             }
             if end.is_some() {
@@ -245,7 +245,7 @@ impl ChildProcess {
         let stderr_tail = self.stderr_tail.lock().unwrap_or_else(PoisonError::into_inner);
         let stderr_tail = String::from_utf8_lossy(&stderr_tail);
         let lines: Vec<_> =
-            stderr_tail.lines().map(|line| line.chars().take(QUOTED_CHARS_MAX).collect()).collect();
+            stderr_tail.lines().map(|line| line.chars().take(MAX_QUOTED_CHARS).collect()).collect();
         ExitReport { status, last_lines: lines[lines.len().saturating_sub(LAST_LINES)..].to_vec() }
     }
 
@@ -295,7 +295,7 @@ impl Drop for ChildProcess {
     }
 }
 
-/// Reads `stream` to EOF, retaining its last [`STDERR_BYTES_MAX`] bytes.
+/// Reads `stream` to EOF, retaining its last [`MAX_STDERR_BYTES`] bytes.
 fn capture_tail(mut stream: impl Read, tail: &Mutex<Vec<u8>>) {
     let mut chunk = [0; 4_096];
     loop {
@@ -304,7 +304,7 @@ fn capture_tail(mut stream: impl Read, tail: &Mutex<Vec<u8>>) {
             Ok(length) => {
                 let mut tail = tail.lock().unwrap_or_else(PoisonError::into_inner);
                 tail.extend_from_slice(&chunk[..length]);
-                let excess = tail.len().saturating_sub(STDERR_BYTES_MAX);
+                let excess = tail.len().saturating_sub(MAX_STDERR_BYTES);
                 tail.drain(..excess);
             }
             Err(error) if error.kind() == ErrorKind::Interrupted => {}

@@ -17,7 +17,7 @@ use tracing::debug;
 use crate::{
     InterruptCheck,
     checksums::Checksums,
-    child::{ChildProcess, ExitReport, QUOTED_CHARS_MAX, ReadError},
+    child::{ChildProcess, ExitReport, MAX_QUOTED_CHARS, ReadError},
     lines::{LibraryLine, NodeOutput, parse},
 };
 
@@ -25,7 +25,7 @@ use crate::{
 const VERSION: u32 = 1;
 
 /// The library is considered hung after this many responses with no new input and no progress in time.
-const STALLED_RESPONSES_MAX: usize = 10_000;
+const MAX_STALLED_RESPONSES: usize = 10_000;
 /// Extra allowance per node, because a library may respond once for each node that acts.
 const STALLED_RESPONSES_PER_NODE: usize = 100;
 
@@ -234,7 +234,7 @@ impl LibraryProcess {
                     return self.fail(RuntimeFailureKind::Unusable, &why);
                 }
                 None => {
-                    let shown: String = line.chars().take(QUOTED_CHARS_MAX).collect();
+                    let shown: String = line.chars().take(MAX_QUOTED_CHARS).collect();
                     let why = format!("printed an invalid line: `{}`", shown.escape_debug());
                     return self.fail(RuntimeFailureKind::Unusable, &why);
                 }
@@ -248,7 +248,7 @@ impl LibraryProcess {
 
         self.stalled_responses =
             if had_input || self.now > started_at { 0 } else { self.stalled_responses + 1 };
-        if self.stalled_responses > STALLED_RESPONSES_MAX + STALLED_RESPONSES_PER_NODE * self.nodes {
+        if self.stalled_responses > MAX_STALLED_RESPONSES + STALLED_RESPONSES_PER_NODE * self.nodes {
             let times = self.stalled_responses;
             let now = self.now.nanos();
             let why = format!("is stuck: it responded {times} times without advancing past time {now}");

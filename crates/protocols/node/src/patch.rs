@@ -23,10 +23,10 @@ const SUFFIX: char = '\0';
 
 /// A patch must be this many times smaller than the compressed value. Otherwise it gains too little over
 /// compressing whole values in batches.
-const GAIN_MIN: usize = 3;
+const MIN_GAIN: usize = 3;
 
 /// A patch may at most double its base, so that a small one can't make a reader allocate much.
-const GROWTH_MAX: usize = 2;
+const MAX_GROWTH: usize = 2;
 
 /// Level 1 misses the short matches between changed fields.
 const LEVEL: i32 = 3;
@@ -74,7 +74,7 @@ pub fn encode(base: &Entry, value: &[u8], cost: &CostSinceBase) -> Option<(Key, 
     patch.extend(compress(value, &base.value)?.strip_prefix(&FRAME_MAGIC)?);
 
     let bytes_min_for_mean = (patch.len() * (1 + cost.patches)).saturating_sub(cost.bytes);
-    let whole_bytes_min = bytes_min_for_mean.max(GAIN_MIN * patch.len());
+    let whole_bytes_min = bytes_min_for_mean.max(MIN_GAIN * patch.len());
     let pays_off = value.len() >= whole_bytes_min && compress(value, &[])?.len() >= whole_bytes_min;
     pays_off.then(|| (format!("{}{SUFFIX}", base.key).into(), patch.into()))
 }
@@ -97,7 +97,7 @@ fn compress(value: &[u8], base: &[u8]) -> Option<Vec<u8>> {
 fn can_patch(base: &Entry, value_bytes: usize) -> bool {
     (1..MAX_KEY_BYTES).contains(&base.key.len())
         && !is_multi_writer(&base.key)
-        && (1..=MAX_VALUE_BYTES.min(GROWTH_MAX * base.value.len())).contains(&value_bytes)
+        && (1..=MAX_VALUE_BYTES.min(MAX_GROWTH * base.value.len())).contains(&value_bytes)
         // zstd would parse such a base instead of using it as it is.
         && !base.value.starts_with(&dictionary::MAGIC)
 }

@@ -52,7 +52,7 @@ use crate::{
 /// Timeout for a repair request, in smoothed RTTs.
 const REQUEST_TIMEOUT_ROUND_TRIPS: u32 = 8;
 /// Lower bound on that timeout.
-const REQUEST_TIMEOUT_MIN: Duration = Duration::from_secs(1);
+const MIN_REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A replica and the strategy that drives it. Incoming writes pass through here to trigger strategy hooks.
 #[derive(Debug)]
@@ -313,5 +313,5 @@ fn reject_expired<'a>(cx: &mut Context, from: NodeId, writer_entries: &'a [Entry
 
 /// How long a peer may go without making progress on a repair request before we try another.
 pub(crate) fn request_timeout(cx: &Context) -> Duration {
-    (REQUEST_TIMEOUT_ROUND_TRIPS * cx.round_trip).max(REQUEST_TIMEOUT_MIN)
+    (REQUEST_TIMEOUT_ROUND_TRIPS * cx.round_trip).max(MIN_REQUEST_TIMEOUT)
 }

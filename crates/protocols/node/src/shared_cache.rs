@@ -21,9 +21,9 @@ const CLEANUP_THRESHOLD: usize = 1024;
 /// nodes moved on to the next write, and every slower node would rebuild it.
 const HELD_LOGS: usize = 2_048;
 /// Logs with more entries than this aren't kept alive.
-const HELD_LOG_ENTRIES_MAX: usize = 128;
+const MAX_HELD_LOG_ENTRIES: usize = 128;
 /// Nor are logs whose last value is larger than this, since that would pin it after it is overwritten.
-const HELD_VALUE_BYTES_MAX: usize = 4_096;
+const MAX_HELD_VALUE_BYTES: usize = 4_096;
 
 /// Number of time spans with a cached ring index. A few suffice because node clocks are close together.
 const MAX_SPANS: usize = 4;
@@ -89,7 +89,7 @@ impl SharedCache {
         if let Some(known) = writes.entries.get(&write.dot).filter(|known| *known == write) {
             return known.clone();
         }
-        writes.insert(write.dot, write.clone(), 1 + write.value.len() / HELD_VALUE_BYTES_MAX, is_shared);
+        writes.insert(write.dot, write.clone(), 1 + write.value.len() / MAX_HELD_VALUE_BYTES, is_shared);
         write.clone()
     }
 
@@ -133,8 +133,8 @@ impl Logs {
     fn keep(&mut self, log: &Arc<WriterLog>) {
         self.by_hash.insert(log.state_hash(), Arc::downgrade(log), 1, |log| log.strong_count() > 0);
 
-        if log.len() <= HELD_LOG_ENTRIES_MAX
-            && log.last().is_some_and(|entry| entry.value.len() <= HELD_VALUE_BYTES_MAX)
+        if log.len() <= MAX_HELD_LOG_ENTRIES
+            && log.last().is_some_and(|entry| entry.value.len() <= MAX_HELD_VALUE_BYTES)
         {
             if self.held.len() == HELD_LOGS {
                 self.held.pop_front();

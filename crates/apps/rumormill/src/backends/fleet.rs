@@ -25,11 +25,11 @@ pub(crate) const VERSION: &str =
 const FLEET_HEADING: &str = "Multi-host";
 
 /// The maximum number of agents in a run.
-const AGENTS_MAX: usize = 1_024;
+const MAX_AGENTS: usize = 1_024;
 
 const DEFAULT_WAIT: Duration = Duration::from_secs(600);
 /// Maximum length of the scenario name within a pod name, which Kubernetes limits to 63 characters.
-const LABEL_CHARS_MAX: usize = 30;
+const MAX_LABEL_CHARS: usize = 30;
 
 /// How agents are launched.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -72,7 +72,7 @@ pub(crate) struct FleetOptions {
         value_name = "A",
         help_heading = FLEET_HEADING,
         hide_short_help = true,
-        value_parser = values::count_up_to(AGENTS_MAX)
+        value_parser = values::count_up_to(MAX_AGENTS)
     )]
     pub(crate) agents: Option<usize>,
     /// How long to wait for the agents to start [default: 10m]
@@ -241,7 +241,7 @@ fn pod_template(file: &Path) -> Result<PodTemplate, Error> {
 
 /// Converts a scenario name to the lowercase letters, digits and dashes allowed in a pod name.
 fn label(name: &str) -> String {
-    let name: String = name.to_ascii_lowercase().chars().take(LABEL_CHARS_MAX).collect();
+    let name: String = name.to_ascii_lowercase().chars().take(MAX_LABEL_CHARS).collect();
     name.replace(|character: char| !character.is_ascii_alphanumeric(), "-").trim_matches('-').to_owned()
 }
 
@@ -254,7 +254,7 @@ fn hosts(text: &str) -> Result<Vec<String>, Error> {
         })?,
         None => text.to_owned(),
     };
-    host_list::parse(&list, AGENTS_MAX)
+    host_list::parse(&list, MAX_AGENTS)
 }
 
 #[cfg(test)]

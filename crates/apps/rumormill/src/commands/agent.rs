@@ -8,7 +8,7 @@ use std::{
 };
 
 use clap::Args;
-use rumormill_coordinator::{OUTAGE_MAX, Registry};
+use rumormill_coordinator::{MAX_OUTAGE, Registry};
 use rumormill_fleet::{AgentOptions, LocalNodeHost};
 use rumormill_protocol::Error;
 use rumormill_sweep::files::failed;
@@ -33,7 +33,7 @@ pub(crate) fn run(args: &AgentArgs, registry: &Registry) -> Result<u8, Error> {
     }
 
     let options =
-        AgentOptions { version: VERSION.to_owned(), idle_timeout: OUTAGE_MAX, clock_ahead: args.clock_ahead };
+        AgentOptions { version: VERSION.to_owned(), idle_timeout: MAX_OUTAGE, clock_ahead: args.clock_ahead };
     let (input, output) = streams().map_err(|error| failed("failed to open stdin and stdout", &error))?;
 
     match rumormill_fleet::serve(&options, &mut LocalNodeHost::new(registry), input, output) {

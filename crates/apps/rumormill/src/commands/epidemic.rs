@@ -33,19 +33,19 @@ delayed. Nothing is saved. Each figure is a mean over the repetitions:
   residue  fraction of the nodes that never learn it
   traffic  copies sent per node";
 
-const NODES_MAX: usize = 10_000_000;
+const MAX_NODES: usize = 10_000_000;
 /// The largest value of -k and --repetitions.
-const COUNT_MAX: usize = 1_000_000;
+const MAX_COUNT: usize = 1_000_000;
 /// More calls per round would take minutes and many gigabytes.
-const CALLS_MAX: u64 = 1_000_000_000;
+const MAX_CALLS: u64 = 1_000_000_000;
 
 #[derive(Debug, Args)]
 pub(crate) struct EpidemicArgs {
     /// Population sizes, such as 1k,1M
-    #[arg(short, long, value_name = "N,...", default_value = "10k", value_delimiter = ',', value_parser = count_up_to(NODES_MAX))]
+    #[arg(short, long, value_name = "N,...", default_value = "10k", value_delimiter = ',', value_parser = count_up_to(MAX_NODES))]
     nodes: Vec<usize>,
     /// Peers that a node calls per round
-    #[arg(long, value_name = "F", default_value_t = 1, value_parser = count_up_to(NODES_MAX))]
+    #[arg(long, value_name = "F", default_value_t = 1, value_parser = count_up_to(MAX_NODES))]
     fanout: usize,
     /// Direction
     #[arg(long, default_value = "push", value_parser = one_of::<Spread>())]
@@ -63,13 +63,13 @@ pub(crate) struct EpidemicArgs {
     #[arg(long, default_value = "never", value_parser = one_of::<StopRule>(), hide_possible_values = true)]
     stop: StopRule,
     /// Parameter of --stop; higher values spread the rumor for longer [default: 1]
-    #[arg(short, value_parser = count_up_to(COUNT_MAX))]
+    #[arg(short, value_parser = count_up_to(MAX_COUNT))]
     k: Option<usize>,
     /// Random seed
     #[arg(long, default_value_t = 1, value_parser = values::index::<u64>)]
     seed: u64,
     /// Number of epidemics to average
-    #[arg(long, value_name = "R", default_value_t = 100, value_parser = count_up_to(COUNT_MAX))]
+    #[arg(long, value_name = "R", default_value_t = 100, value_parser = count_up_to(MAX_COUNT))]
     repetitions: usize,
     /// Print the results as JSON
     #[arg(long)]
@@ -114,10 +114,10 @@ impl EpidemicArgs {
                 nodes - 1
             ))
             .hint("use more nodes than the fanout")
-        } else if nodes as u64 * fanout as u64 > CALLS_MAX {
+        } else if nodes as u64 * fanout as u64 > MAX_CALLS {
             Error::input(format!(
                 "`--fanout {fanout}` with {nodes} nodes exceeds the maximum of {} calls per round",
-                units::count(CALLS_MAX)
+                units::count(MAX_CALLS)
             ))
             .hint("lower `--fanout` or `--nodes`")
         } else if stop == StopRule::Never && k.is_some() {

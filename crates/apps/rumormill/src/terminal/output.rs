@@ -11,10 +11,10 @@ use rumormill_results::{printable, printable_lines, text};
 use rumormill_sweep::files::failed;
 
 /// Longer lines are hard to read, even if the terminal has room for them.
-const LINE_WIDTH_MAX: usize = 120;
+const MAX_LINE_WIDTH: usize = 120;
 
 fn terminal_width() -> Option<usize> {
-    Term::stdout().size_checked().map(|(_, columns)| LINE_WIDTH_MAX.min(columns.into()))
+    Term::stdout().size_checked().map(|(_, columns)| MAX_LINE_WIDTH.min(columns.into()))
 }
 
 /// The width of prose on standard output, in columns.

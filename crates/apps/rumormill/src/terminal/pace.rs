@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 /// A shorter observation says too little about the pace.
-const OBSERVED_MIN: Duration = Duration::from_secs(5);
+const MIN_OBSERVED: Duration = Duration::from_secs(5);
 
 /// Extrapolates from the first progress on, because booting a cluster takes time but shows no progress.
 #[derive(Debug, Default)]
@@ -23,7 +23,7 @@ impl Pace {
 
         let (first_at, first_done) = *self.first.get_or_insert((now, done));
         let observed = now - first_at;
-        if observed >= OBSERVED_MIN {
+        if observed >= MIN_OBSERVED {
             let seconds = observed.as_secs_f64() * (1.0 - done) / (done - first_done);
             self.expected_end =
                 Duration::try_from_secs_f64(seconds).ok().and_then(|left| now.checked_add(left));

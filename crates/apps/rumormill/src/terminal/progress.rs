@@ -24,7 +24,7 @@ const LINE_INTERVAL: Duration = Duration::from_secs(10);
 const CLOCK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Once the last status is this old, the elapsed time is updated without one.
-const STATUS_AGE_MAX: Duration = Duration::from_secs(2);
+const MAX_STATUS_AGE: Duration = Duration::from_secs(2);
 
 /// Resolution of the progress bar.
 const STEPS: u64 = 1_000;
@@ -243,7 +243,7 @@ impl<W: Write> Display<W> {
     /// Updates the phase's elapsed time between status reports, which are rare in large clusters.
     pub(crate) fn clock(&mut self, elapsed: Duration) {
         let shown = self.status.as_ref().map_or(Duration::ZERO, |status| status.elapsed);
-        if elapsed < shown + STATUS_AGE_MAX {
+        if elapsed < shown + MAX_STATUS_AGE {
             return;
         }
 

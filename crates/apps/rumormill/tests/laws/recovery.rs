@@ -11,8 +11,8 @@ use crate::{
 };
 
 /// Caps on the size of all values together. Full state is sent every second, so it is slow to simulate.
-const STATE_BYTES_MAX: f64 = 3e6;
-const FULL_STATE_BYTES_MAX: f64 = 2e5;
+const MAX_STATE_BYTES: f64 = 3e6;
+const MAX_FULL_STATE_BYTES: f64 = 2e5;
 
 /// A node that restarts in isolation has to write without its earlier keys.
 const ISOLATED_RESTART: &str = "[{ at = '4s', kind = 'restart', nodes = [3], for = '1s' },
@@ -150,7 +150,7 @@ fn conflicts_stay_exact_while_writers_restart() {
 /// Reduces the keys, and then the values, until the state is quick to simulate and fits a slow link.
 fn limit_state(mut scenario: Scenario) -> Scenario {
     let total =
-        if scenario.text("node.sync") == Some("full") { FULL_STATE_BYTES_MAX } else { STATE_BYTES_MAX };
+        if scenario.text("node.sync") == Some("full") { MAX_FULL_STATE_BYTES } else { MAX_STATE_BYTES };
     let per_node = total / scenario.number("cluster.nodes").expect("a size");
     let value_bytes = scenario.number("workload.write_bytes").unwrap_or(128.0);
 

@@ -10,7 +10,7 @@ use proptest::{
 use crate::scenario::Scenario;
 
 /// Each attempt to shrink a failure runs a simulation.
-const SHRINK_ATTEMPTS_MAX: u32 = 300;
+const MAX_SHRINK_ATTEMPTS: u32 = 300;
 
 /// Checks `law` for a fixed sample of scenarios, or for `PROPTEST_CASES` new ones.
 pub(crate) fn check(
@@ -28,7 +28,7 @@ pub(crate) fn check(
 
     let mut config = ProptestConfig {
         failure_persistence: None,
-        max_shrink_iters: SHRINK_ATTEMPTS_MAX,
+        max_shrink_iters: MAX_SHRINK_ATTEMPTS,
         ..ProptestConfig::default()
     };
     if env::var_os("PROPTEST_CASES").is_none() {

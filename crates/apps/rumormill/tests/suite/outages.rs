@@ -51,8 +51,8 @@ phases = { measure = "60s", cool_down = "10s" }
     // Those wait up to 10 s for a membership sync and 5 s for a version sync. Writes continue for longer than
     // all three combined.
     const TYPICAL_US: u64 = 10_000_000;
-    const SPLIT_MAX_US: u64 = 25_000_000;
-    for (scenario, seeds, limit_us) in [(ASLEEP, 1..4, TYPICAL_US), (SPLIT, 1..8, SPLIT_MAX_US)] {
+    const MAX_SPLIT_US: u64 = 25_000_000;
+    for (scenario, seeds, limit_us) in [(ASLEEP, 1..4, TYPICAL_US), (SPLIT, 1..8, MAX_SPLIT_US)] {
         let mut times_us = Vec::new();
         for result in results(scenario, &[], seeds) {
             let fault = &result["details"]["faults"][0];

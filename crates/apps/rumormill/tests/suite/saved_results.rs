@@ -13,7 +13,7 @@ use serde_json::Value;
 
 use crate::support::{REPOSITORY, count, items, number, raw_command, read_json, summary, text};
 
-const NODES_MAX: u64 = 1_000;
+const MAX_NODES: u64 = 1_000;
 
 /// The result and variant of each row that `bench-results/README.md` lists as waiting for a long measurement.
 const OUTDATED: [(&str, &str); 1] = [("sizes", "delta-tree")];
@@ -108,7 +108,7 @@ fn directories_with(files: &[&str]) -> Vec<PathBuf> {
 }
 
 fn is_small_simulation(conditions: &Value) -> bool {
-    conditions["backend"] == "sim" && count(&conditions["nodes"]) <= NODES_MAX
+    conditions["backend"] == "sim" && count(&conditions["nodes"]) <= MAX_NODES
 }
 
 fn smallest_rows(summary: &Value) -> Vec<&Value> {

@@ -37,7 +37,7 @@ const FIRST_CLOCK_SAMPLES: usize = 10;
 const TICKS_PER_CLOCK_SAMPLE: u64 = 10;
 
 /// Maximum number of queued packets to read at once.
-const BUFFERED_PACKETS_MAX: usize = 1_024;
+const MAX_BUFFERED_PACKETS: usize = 1_024;
 
 /// Index of the agent whose clock is the reference.
 const REFERENCE: usize = 0;
@@ -225,7 +225,7 @@ impl ProbeState {
 
     fn receive_on_highest_port(&mut self) {
         let mut buffer = [0; MAX_PACKET_BYTES as usize];
-        for _ in 0..BUFFERED_PACKETS_MAX {
+        for _ in 0..MAX_BUFFERED_PACKETS {
             let Some(listener) = &self.highest else { return };
             let Ok((length, source)) = listener.recv_from(&mut buffer) else { return };
             self.receive(source, &buffer[..length]);

@@ -22,13 +22,13 @@ use crate::{
 };
 
 /// Progress queries that arrive later than this are skipped, because the sample would be misdated.
-const SAMPLE_LATE_NS_MAX: u64 = 200_000_000;
+const MAX_SAMPLE_LATENESS_NS: u64 = 200_000_000;
 
 /// Minimum window for a usage report, because the kernel counts CPU time in coarse ticks.
-const GAUGE_NS_MIN: u64 = 900_000_000;
+const MIN_GAUGE_NS: u64 = 900_000_000;
 
 /// Maximum number of stalls per snapshot.
-const STALLS_MAX: usize = 8_192;
+const MAX_STALLS: usize = 8_192;
 
 /// The number of times that [`origin_ns`] reads both clocks.
 const ORIGIN_SAMPLES: usize = 16;
@@ -135,7 +135,9 @@ impl RunningAgent {
     }
 
     pub(super) fn schedule_query(&mut self, id: QueryId, due_ns: u64, query: Query) {
-        if query == Query::ProgressSample && self.schedule_ns().saturating_sub(due_ns) > SAMPLE_LATE_NS_MAX {
+        if query == Query::ProgressSample
+            && self.schedule_ns().saturating_sub(due_ns) > MAX_SAMPLE_LATENESS_NS
+        {
             return self.send(Reply::QueryResponse(id, QueryResponse::MissedSample));
         }
         self.add(due_ns, Task::Query(id, query));
@@ -185,7 +187,7 @@ impl RunningAgent {
             Query::Snapshot => QueryResponse::Snapshot(self.take_snapshot()?),
             Query::ProgressSample => {
                 let snapshot = self.take_snapshot()?;
-                if self.clock.now_ns() >= self.recent_usage_at_ns + GAUGE_NS_MIN {
+                if self.clock.now_ns() >= self.recent_usage_at_ns + MIN_GAUGE_NS {
                     self.recent_usage_at_ns = self.clock.now_ns();
                     self.recent_usage = self.gauge.take_report();
                 }
@@ -233,7 +235,7 @@ impl RunningAgent {
 
         // The coordinator limits the response size, so keep only the longest stalls.
         snapshot.stalls.sort_by_key(|stall| Reverse(stall.lasted));
-        snapshot.stalls.truncate(STALLS_MAX);
+        snapshot.stalls.truncate(MAX_STALLS);
         for stall in &mut snapshot.stalls {
             stall.began += self.origin;
         }

@@ -122,7 +122,7 @@ impl<'a> AgentServer<'a> {
     }
 
     fn add_inputs(&mut self, chunk: &[u8]) -> Result<(), Error> {
-        if self.inputs.len() + chunk.len() > inputs::BYTES_MAX {
+        if self.inputs.len() + chunk.len() > inputs::MAX_BYTES {
             return Err(Error::failed("the coordinator's files are too large"));
         }
         self.inputs.extend(chunk);

@@ -6,7 +6,7 @@ use tracing::info;
 use super::FleetCluster;
 
 /// The reason may come from an untrusted host, so it is truncated.
-const REASON_CHARACTERS_MAX: usize = 500;
+const MAX_REASON_CHARACTERS: usize = 500;
 
 impl FleetCluster {
     /// Marks an agent as lost and disconnects it for good.
@@ -17,7 +17,7 @@ impl FleetCluster {
         link.result.lost_at_us = Some(link.reported_until.micros());
 
         // The reason is quoted in the middle of a warning, where a hint would be out of place.
-        link.result.lost_reason = Some(error.message.chars().take(REASON_CHARACTERS_MAX).collect());
+        link.result.lost_reason = Some(error.message.chars().take(MAX_REASON_CHARACTERS).collect());
 
         link.connection.end();
         link.connection.disconnect();

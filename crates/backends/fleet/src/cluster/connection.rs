@@ -11,7 +11,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rumormill_coordinator::OUTAGE_MAX;
+use rumormill_coordinator::MAX_OUTAGE;
 use rumormill_protocol::Error;
 use tracing::debug;
 
@@ -36,18 +36,18 @@ const PING_INTERVAL: Duration = Duration::from_millis(250);
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Capacity of the reply queue, enough for several minutes of reports.
-const REPLIES_MAX: usize = 4_096;
+const MAX_REPLIES: usize = 4_096;
 
 /// The reader pauses above this many queued bytes, which applies backpressure to the agent.
-const WAITING_BYTES_MAX: usize = 8 << 20;
+const MAX_WAITING_BYTES: usize = 8 << 20;
 
 /// Base size limit of an encoded reply. Decoding can take 30 times as much memory.
 const REPLY_BYTES: usize = 4 << 20;
 const REPLY_BYTES_PER_NODE: usize = 16 << 10;
 
-const PONG_BYTES_MAX: usize = 32;
+const MAX_PONG_BYTES: usize = 32;
 
-pub(super) const RESPONSE_TIMEOUT: Duration = OUTAGE_MAX.saturating_add(Duration::from_secs(30));
+pub(super) const RESPONSE_TIMEOUT: Duration = MAX_OUTAGE.saturating_add(Duration::from_secs(30));
 
 /// A connection to an agent, served by a reader thread and a writer thread.
 pub(super) struct Connection {
@@ -86,7 +86,7 @@ impl Connection {
         let last_input = LastInput::now();
         let shared = Arc::new(Shared::default());
         let (requests, outbox) = mpsc::channel();
-        let (inbox, replies) = mpsc::sync_channel(REPLIES_MAX);
+        let (inbox, replies) = mpsc::sync_channel(MAX_REPLIES);
 
         let reader = AgentReader {
             name,
@@ -285,7 +285,7 @@ impl AgentReader {
         loop {
             let bytes = frame::read_bytes(&mut output, self.reply_bytes_max)?;
             // Handle pongs here, so that queueing delay doesn't inflate the measured RTT.
-            if bytes.len() <= PONG_BYTES_MAX
+            if bytes.len() <= MAX_PONG_BYTES
                 && let Reply::Pong { sent_ns, clock_ns } = frame::decode(&bytes)?
             {
                 self.record_pong(sent_ns, clock_ns);
@@ -298,7 +298,7 @@ impl AgentReader {
             }
 
             // Apply backpressure, unless the `Connection` has been dropped.
-            while self.shared.waiting_bytes.load(Relaxed) > WAITING_BYTES_MAX
+            while self.shared.waiting_bytes.load(Relaxed) > MAX_WAITING_BYTES
                 && Arc::strong_count(&self.shared) > 1
             {
                 thread::sleep(CHECK_INTERVAL);

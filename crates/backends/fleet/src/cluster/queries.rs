@@ -8,7 +8,7 @@ use std::{
 };
 
 use rumormill_coordinator::{
-    Cluster, CounterSnapshot, DeliveryBatch, MeasurementSchedule, OUTAGE_MAX, ProgressSample, RemoteCluster,
+    Cluster, CounterSnapshot, DeliveryBatch, MAX_OUTAGE, MeasurementSchedule, ProgressSample, RemoteCluster,
 };
 use rumormill_protocol::{Error, Time};
 
@@ -67,7 +67,7 @@ impl SampleTimes {
                 .map(move |number| Time(number * every_ns))
         };
 
-        let mut times: BTreeSet<_> = multiples(self.every, OUTAGE_MAX).collect();
+        let mut times: BTreeSet<_> = multiples(self.every, MAX_OUTAGE).collect();
         if self.has_boot_samples {
             times.extend(
                 multiples(BOOT_SAMPLE_INTERVAL, BOOT_SAMPLE_LEAD)
@@ -174,7 +174,7 @@ impl FleetCluster {
 
         let clock = self.clock();
         let arrival = clock + self.latency;
-        let count = self.planned.partition_point(|(at, _)| *at <= arrival + OUTAGE_MAX);
+        let count = self.planned.partition_point(|(at, _)| *at <= arrival + MAX_OUTAGE);
         for (at, query) in self.planned.drain(..count).collect::<Vec<_>>() {
             let id = self.send_query(Some(at), &query);
             self.pending_queries.insert(id, QueryPurpose::Run(query));

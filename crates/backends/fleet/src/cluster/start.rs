@@ -14,7 +14,7 @@ use super::{FleetSpec, WaitPolicy, connection::Connection};
 use crate::{AgentSpawner, join_errors};
 
 /// By default, a jump host's sshd starts dropping connections at 10 pending logins.
-const CONCURRENT_LOGINS_MAX: usize = 6;
+const MAX_CONCURRENT_LOGINS: usize = 6;
 
 /// A slow login gives up its concurrency slot after this long.
 const LOGIN_SLOT_TIMEOUT: Duration = Duration::from_secs(8);
@@ -110,7 +110,7 @@ fn start_due(hosts: &mut [Host], spec: &FleetSpec, epoch: &Arc<OnceLock<Instant>
         host.awaits_login()
             && matches!(host.state, State::Started { at, .. } if at.elapsed() < LOGIN_SLOT_TIMEOUT)
     };
-    let free_slots = CONCURRENT_LOGINS_MAX.saturating_sub(hosts.iter().filter(holds_slot).count());
+    let free_slots = MAX_CONCURRENT_LOGINS.saturating_sub(hosts.iter().filter(holds_slot).count());
 
     for host in hosts
         .iter_mut()

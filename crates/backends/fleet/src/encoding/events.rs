@@ -26,7 +26,7 @@ struct NodeEvents {
 }
 
 /// Maximum number of events per report.
-pub(crate) const EVENTS_MAX: usize = 1 << 16;
+pub(crate) const MAX_EVENTS: usize = 1 << 16;
 
 impl EncodedEvents {
     pub(crate) fn from_events(mut events: Vec<TimedEvent>) -> Self {
@@ -63,7 +63,7 @@ impl EncodedEvents {
 
     /// Decodes the events, or returns `None` if the encoding is malformed.
     pub(crate) fn read(&self) -> Option<Vec<TimedEvent>> {
-        if self.runs.iter().map(|run| run.events.len()).sum::<usize>() > EVENTS_MAX {
+        if self.runs.iter().map(|run| run.events.len()).sum::<usize>() > MAX_EVENTS {
             return None;
         }
 
@@ -142,7 +142,7 @@ mod tests {
             }
         }
 
-        let bytes: usize = events.chunks(EVENTS_MAX).map(|part| round_trip(part.to_vec()).0).sum();
+        let bytes: usize = events.chunks(MAX_EVENTS).map(|part| round_trip(part.to_vec()).0).sum();
         let count = events.len();
         assert!(bytes < 3 * count, "{bytes} bytes for {count} events");
     }

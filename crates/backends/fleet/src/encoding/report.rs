@@ -9,10 +9,10 @@ use rumormill_coordinator::{DeliveryBatch, TimedEvent};
 use rumormill_protocol::{Dot, Event, NodeId, Time};
 use serde::{Deserialize, Serialize};
 
-use super::events::{EVENTS_MAX, EncodedEvents};
+use super::events::{EncodedEvents, MAX_EVENTS};
 
 /// The longest time between consecutive deliveries in a batch.
-const GAP_US_MAX: u64 = u16::MAX as u64;
+const MAX_GAP_US: u64 = u16::MAX as u64;
 
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct EncodedReport<'a> {
@@ -47,7 +47,7 @@ struct BatchKey {
 /// Fails if an event cannot be serialized.
 pub fn encode_report(events: &[TimedEvent], uses_batches: bool) -> postcard::Result<Vec<Vec<u8>>> {
     // An empty report still advances the watermark.
-    let parts = events.chunks(EVENTS_MAX).chain(events.is_empty().then_some(events));
+    let parts = events.chunks(MAX_EVENTS).chain(events.is_empty().then_some(events));
     parts.map(|part| postcard::to_stdvec(&EncodedReport::new(part, uses_batches))).collect()
 }
 
@@ -76,7 +76,7 @@ impl EncodedReport<'_> {
         for (key, mut arrivals) in deliveries {
             arrivals.sort_unstable();
             let runs =
-                arrivals.chunk_by(|(earlier_us, _), (later_us, _)| later_us - earlier_us <= GAP_US_MAX);
+                arrivals.chunk_by(|(earlier_us, _), (later_us, _)| later_us - earlier_us <= MAX_GAP_US);
             batches.extend(runs.map(|run| EncodedBatch::new(key, run)));
         }
         Self { events: EncodedEvents::from_events(others), batches }
@@ -102,7 +102,7 @@ impl EncodedBatch<'_> {
         let first_node = node_prefix.checked_mul(1 << u8::BITS)?;
         let (arrivals, []) = self.arrivals.as_chunks() else { return None };
         // Rule out an overflow once instead of for each delivery.
-        self.begin_us.checked_add(GAP_US_MAX * arrivals.len() as u64)?.checked_mul(1_000)?;
+        self.begin_us.checked_add(MAX_GAP_US * arrivals.len() as u64)?.checked_mul(1_000)?;
 
         let mut at_us = self.begin_us;
         let arrivals = arrivals.iter().map(move |&[node, low, high]| {

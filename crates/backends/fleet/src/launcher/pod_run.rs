@@ -36,7 +36,7 @@ const DELETE_TIMEOUT: Duration = Duration::from_secs(30);
 /// Replaces the timeouts above after Ctrl-C.
 const INTERRUPTED_TIMEOUT: Duration = Duration::from_secs(4);
 
-const OUTPUT_BYTES_MAX: u64 = 64 << 20;
+const MAX_OUTPUT_BYTES: u64 = 64 << 20;
 
 /// A guard that deletes a run's pods when it is dropped, or when this process is killed.
 pub(crate) struct PodGuard {
@@ -125,7 +125,7 @@ impl PodGuard {
     /// Reads `output` to EOF, or returns `None` on timeout.
     fn read_within(&self, output: impl Read + Send + 'static, limit: Duration) -> Option<String> {
         let begun = Instant::now();
-        let reader = spawn(move || io::read_to_string(output.take(OUTPUT_BYTES_MAX))).ok()?;
+        let reader = spawn(move || io::read_to_string(output.take(MAX_OUTPUT_BYTES))).ok()?;
         while !reader.is_finished() {
             if begun.elapsed() > if (self.interrupted)() { INTERRUPTED_TIMEOUT } else { limit } {
                 return None;

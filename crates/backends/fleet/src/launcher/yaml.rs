@@ -7,10 +7,10 @@ use saphyr_parser::{Event, Parser, ScalarStyle, StrInput};
 use serde_json::{Map, Value};
 
 /// Bounds the recursion, so that a hostile file can't overflow the stack.
-const DEPTH_MAX: usize = 64;
+const MAX_DEPTH: usize = 64;
 
 /// Bounds the copies made for anchors and aliases, which can otherwise grow exponentially.
-const COPIED_BYTES_MAX: usize = 64 << 20;
+const MAX_COPIED_BYTES: usize = 64 << 20;
 
 /// Parses exactly one YAML (or JSON) document.
 pub(super) fn yaml_as_json(text: &str) -> anyhow::Result<Value> {
@@ -117,8 +117,8 @@ impl<'a> YamlReader<'a> {
         check_depth(depth)?;
         self.copied_bytes += size_of::<Value>() + value.as_str().map_or(0, str::len);
         ensure!(
-            self.copied_bytes <= COPIED_BYTES_MAX,
-            "aliases expand to more than {COPIED_BYTES_MAX} bytes"
+            self.copied_bytes <= MAX_COPIED_BYTES,
+            "aliases expand to more than {MAX_COPIED_BYTES} bytes"
         );
 
         for item in value.as_array().into_iter().flatten() {
@@ -133,7 +133,7 @@ impl<'a> YamlReader<'a> {
 }
 
 fn check_depth(depth: usize) -> anyhow::Result<()> {
-    ensure!(depth <= DEPTH_MAX, "values are nested more than {DEPTH_MAX} levels deep");
+    ensure!(depth <= MAX_DEPTH, "values are nested more than {MAX_DEPTH} levels deep");
     Ok(())
 }
 

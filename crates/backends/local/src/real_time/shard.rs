@@ -40,11 +40,11 @@ const YIELD_INTERVAL: Duration = Duration::from_millis(2);
 const DIALERS_PER_TURN: usize = 8;
 
 /// Writes queued for longer than this are shed, which bounds the request queue at any write rate.
-const WRITE_WAIT_MAX: Duration = Duration::from_secs(1);
+const MAX_WRITE_WAIT: Duration = Duration::from_secs(1);
 
 /// A lagging shard sheds new writes while its nodes' send backlog exceeds this. Otherwise, every connection
 /// would fill its own 16 MB buffer.
-const UNSENT_BYTES_MAX: usize = 16 << 20;
+const MAX_UNSENT_BYTES: usize = 16 << 20;
 /// Minimum interval between backlog measurements.
 const UNSENT_COUNT_INTERVAL: Duration = Duration::from_millis(50);
 
@@ -228,7 +228,7 @@ impl Shard {
 
     fn act(&mut self, index: usize, action: Action, sent_at: Time) {
         let now = self.now();
-        if is_scheduled_write(&action) && (now.since(sent_at) > WRITE_WAIT_MAX || self.is_congested(now)) {
+        if is_scheduled_write(&action) && (now.since(sent_at) > MAX_WRITE_WAIT || self.is_congested(now)) {
             self.shed_writes += 1;
             return;
         }
@@ -251,7 +251,7 @@ impl Shard {
             self.unsent =
                 UnsentCount { at: now, bytes: self.nodes.iter().map(LocalNode::unsent_bytes).sum() };
         }
-        self.unsent.bytes > UNSENT_BYTES_MAX
+        self.unsent.bytes > MAX_UNSENT_BYTES
     }
 
     /// Lets throttled nodes dial in FIFO order while the limit allows.

@@ -15,7 +15,7 @@ use rumormill_protocol::{NodeId, Time};
 
 use crate::{
     batch::{GsoBatch, RECEIVE_BATCH_SIZE, ReceiveBuffers, SendOutcome},
-    port::BUFFERED_PACKETS_MAX,
+    port::MAX_BUFFERED_PACKETS,
     shards::ClusterContext,
 };
 
@@ -23,12 +23,12 @@ use crate::{
 const BUFFERED_PACKET_BYTES: usize = 4_096;
 
 /// Maximum packets per shard in the kernel, whose backlog queue holds 1,000 per core.
-const UNREAD_MAX: usize = 48;
+const MAX_UNREAD: usize = 48;
 
 /// A packet counts as dropped after this long. Each drop halves the timeout, so that a firewall can't stall
 /// the run, and a late arrival resets it.
-const DROP_TIMEOUT_MAX: Duration = Duration::from_secs(1);
-const DROP_TIMEOUT_MIN: Duration = Duration::from_millis(1);
+const MAX_DROP_TIMEOUT: Duration = Duration::from_secs(1);
+const MIN_DROP_TIMEOUT: Duration = Duration::from_millis(1);
 
 /// How often to poll for a packet that is still in the kernel.
 const POLL_INTERVAL: Duration = Duration::from_micros(50);
@@ -73,9 +73,9 @@ impl KernelTransit {
             context,
             gso_batch: GsoBatch::default(),
             inbox: ReceiveBuffers::new(),
-            capacity: (buffer_bytes / BUFFERED_PACKET_BYTES).clamp(1, UNREAD_MAX),
+            capacity: (buffer_bytes / BUFFERED_PACKET_BYTES).clamp(1, MAX_UNREAD),
             unread: Vec::new(),
-            timeout: DROP_TIMEOUT_MAX,
+            timeout: MAX_DROP_TIMEOUT,
             arrivals: Vec::new(),
             send_outcomes: Vec::new(),
             missing_packets: 0,
@@ -130,7 +130,7 @@ impl KernelTransit {
         let context = &self.context;
         self.inbox.read(
             context.socket(transit.to),
-            BUFFERED_PACKETS_MAX / RECEIVE_BATCH_SIZE,
+            MAX_BUFFERED_PACKETS / RECEIVE_BATCH_SIZE,
             |source, packet| {
                 let is_sent =
                     |sent: &PacketRoute| sent.to == transit.to && context.socket(sent.from).address == source;
@@ -138,7 +138,7 @@ impl KernelTransit {
                     self.arrivals.push(Arrival { transit: self.unread.remove(position), source, packet });
                 } else if context.node_ids.contains_key(&source) {
                     // A late packet, already counted as dropped.
-                    self.timeout = DROP_TIMEOUT_MAX;
+                    self.timeout = MAX_DROP_TIMEOUT;
                 } else {
                     self.arrivals.push(Arrival { transit, source, packet });
                 }
@@ -161,7 +161,7 @@ impl KernelTransit {
 
         if !self.unread.is_empty() {
             self.missing_packets += self.unread.drain(..).count() as u64;
-            self.timeout = (self.timeout / 2).max(DROP_TIMEOUT_MIN);
+            self.timeout = (self.timeout / 2).max(MIN_DROP_TIMEOUT);
         }
     }
 }

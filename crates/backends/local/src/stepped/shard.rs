@@ -26,7 +26,7 @@ use crate::{
 };
 
 /// Cluster-wide limit on concurrent dials at startup, which bounds handshake memory and the work per step.
-const FIRST_DIALS_MAX: usize = 2_048;
+const MAX_FIRST_DIALS: usize = 2_048;
 
 /// A packet in the modeled network.
 type Packet = (PacketRoute, Box<[u8]>);
@@ -63,7 +63,7 @@ impl SteppedShard {
 
         let mut state = ShardState::new(context.boot_goal.clone());
         state.lag = None;
-        state.dials_max = FIRST_DIALS_MAX.div_ceil(context.shards);
+        state.dials_max = MAX_FIRST_DIALS.div_ceil(context.shards);
 
         Self {
             number,

@@ -32,7 +32,7 @@ use crate::{
 };
 
 /// Maximum number of nodes that are started but not yet ready during boot.
-const STARTING_MAX: usize = 4;
+const MAX_STARTING: usize = 4;
 
 /// Starts are spread over this time so that the nodes don't probe in lockstep. It is the longest probe
 /// interval among memberlist's profiles.
@@ -40,10 +40,10 @@ const BOOT_SPREAD: Duration = Duration::from_secs(5);
 
 /// The boot aborts when available memory falls below this fraction of its initial value, before the OOM
 /// killer picks an arbitrary process.
-const MEMORY_LEFT_FRACTION_MIN: f64 = 0.05;
+const MIN_MEMORY_LEFT_FRACTION: f64 = 0.05;
 
 /// Starts that are late by more than this delay the later ones.
-const CATCH_UP_MAX: Duration = Duration::from_millis(100);
+const MAX_CATCH_UP: Duration = Duration::from_millis(100);
 
 impl ProgramCluster {
     pub(crate) fn launch(spec: ProgramClusterSpec) -> Result<Self, Error> {
@@ -121,7 +121,7 @@ impl ProgramCluster {
 
             self.waiting.pop_front();
             // Catch up on small delays, but avoid a burst of starts after a long one.
-            let planned = self.next_start.max(Instant::now() - CATCH_UP_MAX);
+            let planned = self.next_start.max(Instant::now() - MAX_CATCH_UP);
             self.next_start = planned + BOOT_SPREAD / self.nodes.len() as u32;
 
             self.switch.set_connected(id.index(), true);
@@ -135,13 +135,13 @@ impl ProgramCluster {
         let left_bytes = Resources::current().memory_available_bytes;
         left_bytes
             .zip(self.memory_at_start_bytes)
-            .is_some_and(|(left, first)| (left as f64) < first as f64 * MEMORY_LEFT_FRACTION_MIN)
+            .is_some_and(|(left, first)| (left as f64) < first as f64 * MIN_MEMORY_LEFT_FRACTION)
     }
 
     fn may_boot_next(&self) -> bool {
         let starting = self.running_nodes().filter(|node| !node.is_ready).count();
         // Other nodes can only join after the first one has started.
-        let starting_max = if self.nodes.iter().any(|node| node.is_ready) { STARTING_MAX } else { 1 };
+        let starting_max = if self.nodes.iter().any(|node| node.is_ready) { MAX_STARTING } else { 1 };
         starting < starting_max && Instant::now() >= self.next_start
     }
 }

@@ -5,7 +5,7 @@ use std::{
     time::Duration,
 };
 
-use rumormill_net::PACKETS_IN_FLIGHT_MAX;
+use rumormill_net::MAX_PACKETS_IN_FLIGHT;
 use rumormill_protocol::{Channel, NodeId, Time};
 
 use super::{
@@ -17,7 +17,7 @@ use crate::simulated::FlightSize;
 
 /// Maximum number of out-of-order stream flights to buffer before closing the connection. Real nodes
 /// never have more packets than this in flight.
-const OUT_OF_ORDER_MAX: usize = PACKETS_IN_FLIGHT_MAX;
+const MAX_OUT_OF_ORDER: usize = MAX_PACKETS_IN_FLIGHT;
 
 /// The modeled state of one end of a connection.
 #[derive(Debug)]
@@ -244,7 +244,7 @@ impl<M> ConnectionState<M> {
         }
 
         if sequence != self.expected {
-            if self.out_of_order.len() >= OUT_OF_ORDER_MAX {
+            if self.out_of_order.len() >= MAX_OUT_OF_ORDER {
                 return ReorderOutcome::Overflow;
             }
             self.out_of_order.insert(sequence, ordered);
@@ -265,7 +265,7 @@ impl OutgoingMessage {
     /// Whether the message goes in a DATAGRAM frame. Oversized datagrams fall back to the stream.
     pub(super) const fn is_datagram(&self) -> bool {
         matches!(self.channel, Channel::Datagram)
-            && cost::datagram_frame(self.sizes.compressed) <= cost::FRAME_CAPACITY_BYTES - cost::ACK_FRAME_MAX
+            && cost::datagram_frame(self.sizes.compressed) <= cost::FRAME_CAPACITY_BYTES - cost::MAX_ACK_FRAME
     }
 }
 
@@ -300,7 +300,7 @@ mod tests {
         assert_eq!(conn.reorder(1, 0, 1, vec![11]), ReorderOutcome::Messages(vec![11, 21, 31]));
         assert_eq!(conn.reorder(4, 0, 4, vec![41]), ReorderOutcome::Messages(vec![41]));
         assert_eq!(conn.reorder(4, 0, 4, vec![41]), ReorderOutcome::Duplicate);
-        for number in 0..OUT_OF_ORDER_MAX as u32 {
+        for number in 0..MAX_OUT_OF_ORDER as u32 {
             assert_eq!(conn.reorder(10 + number, 0, 10 + number, vec![0]), ReorderOutcome::Messages(vec![]));
         }
         assert_eq!(conn.reorder(99, 0, 20_000, vec![0]), ReorderOutcome::Overflow);

@@ -46,7 +46,7 @@ pub(super) const INITIAL_TIMEOUT: Duration = Duration::from_millis(999);
 /// Space for frames in a packet.
 pub(super) const FRAME_CAPACITY_BYTES: usize = MAX_PACKET_BYTES as usize - PACKET_OVERHEAD_BYTES;
 /// Maximum size of a modeled ACK frame. It has one range, and four bytes each for packet number and delay.
-pub(super) const ACK_FRAME_MAX: usize = 1 + 4 + 4 + 1 + 1;
+pub(super) const MAX_ACK_FRAME: usize = 1 + 4 + 4 + 1 + 1;
 
 /// Size of an ACK frame with one range: type, largest packet number, delay, number of ranges, first range.
 pub(super) fn ack_frame(largest: u64, delay: Duration) -> usize {
@@ -86,8 +86,8 @@ pub(super) const fn stream_packets(offset: u64, bytes: usize, ack_frame: usize) 
 }
 
 /// Maximum number of times that a timeout is doubled.
-pub(super) const BACK_OFF_MAX: u32 = 6;
-/// Short probe timeouts keep doubling past `BACK_OFF_MAX`, up to this duration.
+pub(super) const MAX_BACK_OFF: u32 = 6;
+/// Short probe timeouts keep doubling past `MAX_BACK_OFF`, up to this duration.
 const BACK_OFF_UNTIL: Duration = Duration::from_millis(1_792);
 
 /// QUIC's timeouts between two nodes.
@@ -123,8 +123,8 @@ impl QuicTimeouts {
     /// The delay before the next probes after `failures` consecutive timeouts (RFC 9002, section 6.2.1).
     pub(super) fn until_probes(&self, failures: u32) -> Duration {
         /// The same cap as in quinn.
-        const DOUBLINGS_MAX: u32 = 16;
-        self.probe_timeout * (1 << failures.min(DOUBLINGS_MAX))
+        const MAX_DOUBLINGS: u32 = 16;
+        self.probe_timeout * (1 << failures.min(MAX_DOUBLINGS))
     }
 
     /// The retry delay for packets that a full queue has dropped `failures` times.
@@ -132,8 +132,8 @@ impl QuicTimeouts {
     /// QUIC's backoff is unbounded but resets as soon as any ACK arrives. The cap approximates those
     /// resets.
     pub(super) fn backed_off(&self, failures: u32) -> Duration {
-        let longest = (self.probe_timeout * (1 << BACK_OFF_MAX)).max(BACK_OFF_UNTIL);
-        (self.probe_timeout * (1 << failures.min(2 * BACK_OFF_MAX))).min(longest)
+        let longest = (self.probe_timeout * (1 << MAX_BACK_OFF)).max(BACK_OFF_UNTIL);
+        (self.probe_timeout * (1 << failures.min(2 * MAX_BACK_OFF))).min(longest)
     }
 }
 

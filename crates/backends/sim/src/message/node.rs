@@ -17,7 +17,7 @@ use rumormill_protocol::{
 use super::{
     connection_state::{ConnectionState, ReorderOutcome},
     connections::{ControlPacket, HandshakeState, OutgoingMessage},
-    cost::{self, BACK_OFF_MAX, QuicTimeouts},
+    cost::{self, MAX_BACK_OFF, QuicTimeouts},
     flight::{FlightContent, LostFlight, MessageFlight},
 };
 use crate::{
@@ -27,7 +27,7 @@ use crate::{
 };
 
 /// Default maximum queueing delay of a downlink.
-const QUEUE_MAX: Duration = Duration::from_secs(1);
+const MAX_QUEUE: Duration = Duration::from_secs(1);
 
 /// Shared configuration from which simulated nodes are created.
 pub struct Template {
@@ -260,7 +260,7 @@ impl SimTransport for MessageNode {
             FlightContent::Lost(flight) => {
                 // Approximate congestion backoff by waiting 0, 1, 3, 7, … times the maximum queueing
                 // delay.
-                let wait = QUEUE_MAX * ((1 << (flight.failures - 1).min(BACK_OFF_MAX)) - 1);
+                let wait = MAX_QUEUE * ((1 << (flight.failures - 1).min(MAX_BACK_OFF)) - 1);
                 self.retransmit_after(now, wait, connection_id, flight);
             }
             FlightContent::Refusal | FlightContent::Close | FlightContent::StatelessReset => {

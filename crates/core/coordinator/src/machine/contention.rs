@@ -6,11 +6,11 @@ use std::time::{Duration, Instant};
 const WINDOW: Duration = Duration::from_millis(250);
 
 /// The minimum effective parallelism at which extra threads are worth their overhead.
-const SPEEDUP_MIN: f64 = 1.25;
+const MIN_SPEEDUP: f64 = 1.25;
 
 /// The minimum fraction of time that threads must spend working. With many threads, waking each other looks
-/// like enough work to reach [`SPEEDUP_MIN`].
-const EFFICIENCY_MIN: f64 = 0.1;
+/// like enough work to reach [`MIN_SPEEDUP`].
+const MIN_EFFICIENCY: f64 = 0.1;
 
 /// How long to use one thread before trying all of them again.
 const SERIAL_FALLBACK: Duration = Duration::from_secs(1);
@@ -50,7 +50,7 @@ impl ContentionDetector {
 
         let Self { elapsed, waited, .. } = std::mem::take(self);
         let speedup = threads as f64 - waited.as_secs_f64() / elapsed.as_secs_f64();
-        speedup < SPEEDUP_MIN.max(EFFICIENCY_MIN * threads as f64)
+        speedup < MIN_SPEEDUP.max(MIN_EFFICIENCY * threads as f64)
     }
 }
 

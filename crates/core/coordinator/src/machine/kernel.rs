@@ -9,8 +9,8 @@ use rustix::{
     time::{ClockId, clock_gettime},
 };
 
-/// The open files to ask for if there is no hard limit. Halving this leads to macOS's `OPEN_MAX`.
-const DESCRIPTORS_MAX: u64 = 10_240 << 7;
+/// The open files to ask for if there is no hard limit. Halving this leads to macOS's `MAX_SUSPICION_AGE`.
+const MAX_DESCRIPTORS: u64 = 10_240 << 7;
 
 pub(super) fn process_cpu_time() -> Duration {
     clock_gettime(ClockId::ProcessCPUTime).try_into().unwrap_or_default()
@@ -34,7 +34,7 @@ pub(crate) fn descriptor_limit() -> u64 {
 /// Raises the soft limit on open files as far as the system allows, and returns it.
 pub fn raise_descriptor_limit() -> u64 {
     let maximum = getrlimit(Resource::Nofile).maximum;
-    let mut wanted = maximum.unwrap_or(DESCRIPTORS_MAX);
+    let mut wanted = maximum.unwrap_or(MAX_DESCRIPTORS);
     // macOS reports no hard limit, yet rejects anything above `kern.maxfilesperproc`.
     while wanted > descriptor_limit()
         && setrlimit(Resource::Nofile, Rlimit { current: Some(wanted), maximum }).is_err()

@@ -6,10 +6,10 @@ use rumormill_protocol::Time;
 use rumormill_recorder::Stall;
 
 /// The shortest stall worth recording. It must exceed [`StallMonitor::HEARTBEAT_INTERVAL`].
-const STALL_MIN: Duration = Duration::from_millis(100);
+const MIN_STALL: Duration = Duration::from_millis(100);
 
 /// Caps the stalls recorded per thread. A run that reaches it is saturated anyway.
-const STALLS_MAX: usize = 8_192;
+const MAX_STALLS: usize = 8_192;
 
 /// Detects stalls as gaps in a thread's heartbeat. Typical causes are a stopped process, a suspended machine
 /// or too few cores.
@@ -31,7 +31,7 @@ impl StallMonitor {
 
     /// Records a stall found by other means, if it is long enough.
     pub fn record(&mut self, stall: Stall) {
-        if stall.lasted >= STALL_MIN && self.stalls.len() < STALLS_MAX {
+        if stall.lasted >= MIN_STALL && self.stalls.len() < MAX_STALLS {
             self.stalls.push(stall);
         }
     }

@@ -18,7 +18,7 @@ const IDLE_PERIODS: u32 = 4;
 const AFTERMATH_PERIODS: u32 = 2;
 
 /// The interval at which remote clusters report traffic.
-const WINDOW_MIN: Duration = Duration::from_secs(1);
+const MIN_WINDOW: Duration = Duration::from_secs(1);
 
 impl BootedCluster<'_> {
     /// Runs the crash round for the scenario just [measured](Self::measure) and adds its detection metrics to
@@ -97,7 +97,7 @@ impl Runner<'_, '_> {
     }
 
     fn advance_periods(&mut self, periods: u32) -> Result<(), Abort> {
-        self.advance(self.cluster.now() + WINDOW_MIN.max(self.case.subject().period * periods))
+        self.advance(self.cluster.now() + MIN_WINDOW.max(self.case.subject().period * periods))
     }
 
     /// Runs the cluster for [`IDLE_PERIODS`], and returns whether any node sent a delta.

@@ -9,7 +9,7 @@ use super::{CONSISTENCY_CHECK_INTERVAL, Runner, ending_of};
 use crate::stop::Abort;
 
 /// How long an interrupted run may keep the user waiting, in wall-clock time.
-const INTERRUPTED_DRAIN_MAX: Duration = Duration::from_secs(20);
+const MAX_INTERRUPTED_DRAIN: Duration = Duration::from_secs(20);
 
 impl Runner<'_, '_> {
     /// Extends the cool-down until the missing writes have arrived or are evidently stuck.
@@ -50,7 +50,7 @@ impl Runner<'_, '_> {
         measured.end = measured.end.min(snapshot.at);
         self.recorder.end_measured_phase_early(snapshot);
 
-        self.ticker.defer_interruption(Instant::now() + INTERRUPTED_DRAIN_MAX);
+        self.ticker.defer_interruption(Instant::now() + MAX_INTERRUPTED_DRAIN);
         let ending = ending_of(self.cool_down().and_then(|()| self.inspect()))?;
         Ok(if ending == Ending::Finished { Ending::Drained } else { ending })
     }

@@ -7,25 +7,25 @@ use rumormill_scenario::Case;
 
 use super::Runner;
 use crate::{
-    OUTAGE_MAX,
+    MAX_OUTAGE,
     dispatch::{Dispatch, RecorderNote},
     stop::Abort,
 };
 
 /// The memory budget for writes queued across all agents.
-const WAITING_BYTES_MAX: f64 = 256e6;
+const MAX_WAITING_BYTES: f64 = 256e6;
 /// The memory overhead of a queued write, excluding its value.
 const BYTES_PER_WRITE: usize = 200;
 
 /// The minimum lead time, which takes precedence over the memory budget.
-const LEAD_MIN: Duration = Duration::from_secs(6);
+const MIN_LEAD: Duration = Duration::from_secs(6);
 
 /// A batch is flushed once it reaches both limits, so that early actions aren't held up by later ones.
 const BATCH_STEPS: usize = 2_048;
 const BATCH_TIME: Duration = Duration::from_secs(1);
 
 /// Reports older than this, plus the round-trip time, indicate an outage.
-const REPORT_AGE_MAX: Duration = Duration::from_secs(2);
+const MAX_REPORT_AGE: Duration = Duration::from_secs(2);
 
 impl Runner<'_, '_> {
     /// Waits for all reports up to `stop` while continuing to send actions, so that one slow agent doesn't
@@ -54,7 +54,7 @@ impl Runner<'_, '_> {
         let now = self.cluster.now();
         let Some(remote) = self.cluster.remote() else { return Ok(()) };
         let clock = remote.clock();
-        if clock > now + REPORT_AGE_MAX + 2 * remote.latency() {
+        if clock > now + MAX_REPORT_AGE + 2 * remote.latency() {
             self.advance(clock)?;
             self.cluster.await_connections();
         }
@@ -90,5 +90,5 @@ impl Runner<'_, '_> {
 fn lead(case: &Case) -> Duration {
     let bytes_per_second =
         case.peak_writes_per_second() * (case.workload.write_bytes + BYTES_PER_WRITE) as f64;
-    Duration::from_secs_f64(WAITING_BYTES_MAX / bytes_per_second.max(1.0)).clamp(LEAD_MIN, OUTAGE_MAX)
+    Duration::from_secs_f64(MAX_WAITING_BYTES / bytes_per_second.max(1.0)).clamp(MIN_LEAD, MAX_OUTAGE)
 }

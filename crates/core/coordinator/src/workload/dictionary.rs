@@ -16,14 +16,14 @@ use super::entries;
 const DICTIONARY_BYTES: usize = 4_096;
 
 /// With less data, the dictionary would be a copy of the state.
-const SAMPLE_BYTES_MIN: usize = 2 * DICTIONARY_BYTES;
-const SAMPLES_MIN: usize = 10;
+const MIN_SAMPLE_BYTES: usize = 2 * DICTIONARY_BYTES;
+const MIN_SAMPLES: usize = 10;
 
 /// With less data, `zstd --train` warns too.
 const SAMPLE_BYTES_ADVISED: usize = 10 * DICTIONARY_BYTES;
 
 /// More data takes longer without improving the dictionary.
-const SAMPLE_BYTES_MAX: usize = 2 << 20;
+const MAX_SAMPLE_BYTES: usize = 2 << 20;
 
 /// Checks that all nodes or none use a dictionary, and that there is enough data for one.
 pub(crate) fn check(case: &Case) -> Result<(), Error> {
@@ -38,16 +38,16 @@ pub(crate) fn check(case: &Case) -> Result<(), Error> {
 
     let samples = samples(case);
     let bytes: usize = samples.iter().map(|value| value.len()).sum();
-    if samples.len() < SAMPLES_MIN || bytes < SAMPLE_BYTES_MIN || train(case).is_none() {
+    if samples.len() < MIN_SAMPLES || bytes < MIN_SAMPLE_BYTES || train(case).is_none() {
         let problem = format!(
             "the initial state is too small to train a dictionary: {} distinct values with {}",
             samples.len(),
             units::bytes(bytes as f64)
         );
         return Err(Error::input(problem).hint(format!(
-            "supply at least {SAMPLES_MIN} values and {} with `--nodes`, `--state-size`, `--values` or a trace's \
+            "supply at least {MIN_SAMPLES} values and {} with `--nodes`, `--state-size`, `--values` or a trace's \
              initial state, or use `node.compression=zstd`",
-            units::bytes(SAMPLE_BYTES_MIN as f64)
+            units::bytes(MIN_SAMPLE_BYTES as f64)
         )));
     }
     Ok(())
@@ -81,7 +81,7 @@ pub(crate) fn train(case: &Case) -> Option<Vec<u8>> {
 fn samples(case: &Case) -> Vec<Value> {
     let nodes = (0..case.cluster.nodes as u32).map(NodeId);
     let values = nodes.flat_map(|node| entries(case, node)).map(|entry| entry.value);
-    let one_in = values.clone().map(|value| value.len()).sum::<usize>().div_ceil(SAMPLE_BYTES_MAX);
+    let one_in = values.clone().map(|value| value.len()).sum::<usize>().div_ceil(MAX_SAMPLE_BYTES);
 
     let drawn = (0..).zip(values).filter(|(index, _)| mix(*index).is_multiple_of(one_in as u64));
     let mut seen = BTreeSet::new();

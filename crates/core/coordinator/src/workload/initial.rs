@@ -18,7 +18,7 @@ use super::{
 const CONSTANT_KEY: &str = "c";
 
 /// Caps a node's write history to keep it below 2³², where a restarted node's counter resumes.
-const SUPERSEDED_MAX: f64 = 2e9;
+const MAX_SUPERSEDED: f64 = 2e9;
 
 /// A joining node's initial entries, in write order.
 pub(crate) fn entries(case: &Case, writer: NodeId) -> Vec<Entry> {
@@ -109,7 +109,7 @@ fn superseded_writes(case: &Case, writer: NodeId) -> u64 {
     }
 
     let writes = case.workload.writes_per_second.max(1.0) * age.as_secs_f64();
-    let mean = (writes / writers.len() as f64).min(SUPERSEDED_MAX);
+    let mean = (writes / writers.len() as f64).min(MAX_SUPERSEDED);
     let per_writer = Poisson::new(mean).expect("the mean is above 0 and finite");
     seeded_rng(derive_seed(case.run.seed, RandomStream::History, Some(writer))).sample(per_writer) as u64
 }

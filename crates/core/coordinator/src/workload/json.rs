@@ -13,9 +13,9 @@ use rand::RngExt;
 use rumormill_protocol::Random;
 
 /// The size of a record with only an ID. Smaller values are generated as plain numbers.
-const RECORD_BYTES_MIN: usize = r#"{"id":"0123456789abcdef","tags":""}"#.len();
+const MIN_RECORD_BYTES: usize = r#"{"id":"0123456789abcdef","tags":""}"#.len();
 /// Larger values are generated as arrays of records.
-const RECORD_BYTES_MAX: usize = 256;
+const MAX_RECORD_BYTES: usize = 256;
 
 /// January 1, 2026 in Unix time. All update timestamps fall on this day.
 const EPOCH_MS: u64 = 1_767_225_600_000;
@@ -36,9 +36,9 @@ const ZONES: [&str; 3] = ["eu-west-1a", "eu-west-1b", "eu-west-1c"];
 
 /// Returns JSON of exactly `bytes` bytes, in printable ASCII on one line.
 pub(super) fn json(random: &mut Random, bytes: usize) -> Vec<u8> {
-    if bytes < RECORD_BYTES_MIN {
+    if bytes < MIN_RECORD_BYTES {
         (0..bytes).map(|_| random.random_range(b'1'..=b'9')).collect()
-    } else if bytes <= RECORD_BYTES_MAX {
+    } else if bytes <= MAX_RECORD_BYTES {
         record(random, bytes).into_bytes()
     } else {
         array(random, bytes).into_bytes()
@@ -49,7 +49,7 @@ pub(super) fn json(random: &mut Random, bytes: usize) -> Vec<u8> {
 fn array(random: &mut Random, bytes: usize) -> String {
     let mut text = String::with_capacity(bytes);
     text.push('[');
-    for records_left in (1..=bytes.div_ceil(RECORD_BYTES_MAX)).rev() {
+    for records_left in (1..=bytes.div_ceil(MAX_RECORD_BYTES)).rev() {
         let separator = if records_left == 1 { ']' } else { ',' };
         let record_bytes = (bytes - text.len()) / records_left - separator.len_utf8();
         text.push_str(&record(random, record_bytes));
@@ -76,7 +76,7 @@ fn record(random: &mut Random, bytes: usize) -> String {
         format!(r#""updated":{updated_ms},"#),
     ];
 
-    let mut text = String::with_capacity(2 * RECORD_BYTES_MAX);
+    let mut text = String::with_capacity(2 * MAX_RECORD_BYTES);
     text.push('{');
     for field in fields {
         if text.len() + field.len() + TAGS_START.len() + END.len() <= bytes {

@@ -10,7 +10,7 @@ use rumormill_results::{Problem, Run, SEVERE_ERROR, Severity::Warning, Statistic
 use rumormill_scenario::Case;
 
 /// The relative error in bandwidth that deserves a warning.
-const ERROR_MAX: f64 = 0.1;
+const MAX_ERROR: f64 = 0.1;
 
 /// How much data a node compresses at once.
 const PAGE_BYTES: usize = 64 * 1024;
@@ -19,14 +19,14 @@ const PAGE_BYTES: usize = 64 * 1024;
 const DUPLICATE_BYTES: f64 = 8.0;
 
 /// Limits on the values to inspect, so that a large file doesn't delay the next step of a load test.
-const INSPECTED_VALUES_MAX: usize = 100_000;
-const INSPECTED_PAGES_MAX: usize = 32;
+const MAX_INSPECTED_VALUES: usize = 100_000;
+const MAX_INSPECTED_PAGES: usize = 32;
 
 /// How many times smaller zstd makes pages of these values. There must be at least one value.
 pub(super) fn compression_ratio<'a>(mut values: impl Iterator<Item = &'a Value>) -> f64 {
     let mut plain_bytes = 0;
     let mut compressed_bytes = 0;
-    for _ in 0..INSPECTED_PAGES_MAX {
+    for _ in 0..MAX_INSPECTED_PAGES {
         let mut page = Vec::new();
         while page.len() < PAGE_BYTES
             && let Some(value) = values.next()
@@ -58,7 +58,7 @@ impl Sample {
     /// Takes the file's values in their order of use. Returns `None` if the run repeated none.
     pub(super) fn new<'a>(file: impl ExactSizeIterator<Item = &'a Value>, used: usize) -> Option<Self> {
         let file_count = file.len() as f64;
-        let mut values: Vec<&Value> = file.take(used.min(INSPECTED_VALUES_MAX)).collect();
+        let mut values: Vec<&Value> = file.take(used.min(MAX_INSPECTED_VALUES)).collect();
         let sizes = values.iter().map(|value| value.len() as f64);
         let mean_bytes = sizes.clone().sum::<f64>() / values.len() as f64;
         let variance = sizes.map(|bytes| (bytes - mean_bytes).powi(2)).sum::<f64>() / values.len() as f64;
@@ -80,12 +80,12 @@ impl Sample {
         })
     }
 
-    /// Returns the relative error and a warning, if more values could change this run's bandwidth by [`ERROR_MAX`].
+    /// Returns the relative error and a warning, if more values could change this run's bandwidth by [`MAX_ERROR`].
     pub(super) fn problem(&self, case: &Case, run: &Run) -> Option<(f64, Problem)> {
         let page = self.page(case, run);
         let batch = Message::batch(run);
         let error = self.compression_error(case, run, &page, &batch).max(self.size_error(self.file_count));
-        if error < ERROR_MAX {
+        if error < MAX_ERROR {
             return None;
         }
 
@@ -94,7 +94,7 @@ impl Sample {
         let needed = round_numbers.find(|&count| {
             let count = count as f64;
             let saving = page.duplicates(count).max(batch.duplicates(count)) * self.duplicate_saving;
-            saving.max(self.size_error(count)) < ERROR_MAX / 2.0
+            saving.max(self.size_error(count)) < MAX_ERROR / 2.0
         })?;
 
         let text = format!(

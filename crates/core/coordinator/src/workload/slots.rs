@@ -5,9 +5,9 @@ use std::time::Duration;
 use rumormill_protocol::Time;
 use rumormill_scenario::{WorkloadSettings, WriteStage};
 
-/// A burst takes `1 / BURST_PARTS` of its interval, up to [`BURST_MAX`].
+/// A burst takes `1 / BURST_PARTS` of its interval, up to [`MAX_BURST`].
 const BURST_PARTS: u64 = 5;
-const BURST_MAX: Duration = Duration::from_secs(1);
+const MAX_BURST: Duration = Duration::from_secs(1);
 
 /// An interval with an exact number of writes, covering about one second, one burst or one write.
 ///
@@ -85,7 +85,7 @@ fn stage_slots(
 
     let interval_ns = (duration.as_nanos() as u64).checked_div(slots).unwrap_or(0);
     let length_ns = if has_bursts {
-        (interval_ns / BURST_PARTS).clamp(1, BURST_MAX.as_nanos() as u64)
+        (interval_ns / BURST_PARTS).clamp(1, MAX_BURST.as_nanos() as u64)
     } else {
         interval_ns
     };

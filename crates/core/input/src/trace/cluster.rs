@@ -5,7 +5,7 @@ use std::{collections::HashMap, time::Duration};
 use rumormill_protocol::{Error, Key, SHARED_KEY_PREFIX};
 use rumormill_scenario::{
     MembershipChange, TraceNode, TraceOutline, TraceValue, TraceWrite, ValueFile,
-    limits::{FAULTS_MAX, KEYS_PER_NODE_MAX, NODES_MAX, STATE_BYTES_MAX},
+    limits::{MAX_FAULTS, MAX_KEYS_PER_NODE, MAX_NODES, MAX_STATE_BYTES},
 };
 
 use super::{
@@ -15,7 +15,7 @@ use super::{
 };
 
 /// A run holds each write in memory until it has spread.
-const WRITES_IN_A_SECOND_MAX: usize = 1_000_000;
+const MAX_WRITES_IN_A_SECOND: usize = 1_000_000;
 
 /// How long a crash, leave or join waits for its node's previous event if both have the same time. That is enough
 /// for an agent to perform them in order.
@@ -108,7 +108,7 @@ impl TracedCluster {
         }
 
         let index = self.outline.nodes.len();
-        check_limit(index + 1, NODES_MAX, "nodes")?;
+        check_limit(index + 1, MAX_NODES, "nodes")?;
         self.outline.nodes.push(TraceNode::default());
         if !joins {
             self.outline.initial_nodes.push(index);
@@ -126,7 +126,7 @@ impl TracedCluster {
 
         node.stopped_by = (change != MembershipChange::Join).then_some(change);
         self.membership_events += 1;
-        check_limit(self.membership_events, FAULTS_MAX, "crashes, leaves and joins")
+        check_limit(self.membership_events, MAX_FAULTS, "crashes, leaves and joins")
     }
 
     fn write(
@@ -157,7 +157,7 @@ impl TracedCluster {
         self.last_write_at = at;
 
         self.writes_this_second += 1;
-        check_limit(self.writes_this_second, WRITES_IN_A_SECOND_MAX, "writes in one second")?;
+        check_limit(self.writes_this_second, MAX_WRITES_IN_A_SECOND, "writes in one second")?;
         outline.peak_writes_per_second = outline.peak_writes_per_second.max(self.writes_this_second);
         outline.writes += 1;
         outline.has_deletes |= value.is_none();
@@ -193,17 +193,17 @@ impl TracedCluster {
         }
 
         let bytes = value.map_or(0, TraceValue::bytes);
-        check_limit(bytes, ValueFile::VALUE_BYTES_MAX, "bytes in one value")?;
+        check_limit(bytes, ValueFile::MAX_VALUE_BYTES, "bytes in one value")?;
         self.value_bytes = self.value_bytes - state.value_bytes + bytes;
         state.value_bytes = bytes;
         outline.stored.bytes = outline.stored.bytes.max(self.value_bytes);
         outline.longest_value_bytes = outline.longest_value_bytes.max(bytes);
         outline.has_recorded_values |= matches!(value, Some(TraceValue::Recorded(_)));
 
-        check_limit(state.number as usize + 1, KEYS_PER_NODE_MAX, "keys on one node")?;
-        check_limit(outline.stored.keys, ValueFile::COUNT_MAX, "keys")?;
-        check_limit(self.value_bytes, STATE_BYTES_MAX, "bytes of state")?;
-        check_limit(self.retained_bytes, ValueFile::BYTES_MAX, "bytes of key names and initial values")?;
+        check_limit(state.number as usize + 1, MAX_KEYS_PER_NODE, "keys on one node")?;
+        check_limit(outline.stored.keys, ValueFile::MAX_COUNT, "keys")?;
+        check_limit(self.value_bytes, MAX_STATE_BYTES, "bytes of state")?;
+        check_limit(self.retained_bytes, ValueFile::MAX_BYTES, "bytes of key names and initial values")?;
         Ok(state.number)
     }
 }

@@ -10,9 +10,9 @@ use time::{OffsetDateTime, format_description::well_known::Rfc3339};
 use super::rows::Row;
 
 /// Numbers from here on are Unix timestamps, starting in September 2001.
-const TIMESTAMP_MIN: f64 = 1e9;
+const MIN_TIMESTAMP: f64 = 1e9;
 /// The same moment in milliseconds.
-const MILLISECOND_TIMESTAMP_MIN: f64 = 1e12;
+const MIN_MILLISECOND_TIMESTAMP: f64 = 1e12;
 
 #[derive(Serialize, Deserialize)]
 pub(super) struct Event {
@@ -130,10 +130,10 @@ fn value(text: &str, bytes: &str) -> Result<Option<TraceValue>, Error> {
 
 fn time(text: &str) -> Result<EventTime, Error> {
     let time = match text.parse::<f64>() {
-        Ok(MILLISECOND_TIMESTAMP_MIN..) => {
+        Ok(MIN_MILLISECOND_TIMESTAMP..) => {
             return Err(invalid("time", text, "convert Unix timestamps to seconds"));
         }
-        Ok(TIMESTAMP_MIN..) => exact_seconds(text).map(EventTime::Timestamp),
+        Ok(MIN_TIMESTAMP..) => exact_seconds(text).map(EventTime::Timestamp),
         Ok(_) => seconds(text).map(EventTime::Offset),
         Err(_) => match OffsetDateTime::parse(text, &Rfc3339) {
             Ok(date) => (date - OffsetDateTime::UNIX_EPOCH).try_into().ok().map(EventTime::Timestamp),

@@ -13,7 +13,7 @@ use super::{
 
 /// The approximate memory that a node or a key needs besides its name and value.
 const ENTRY_BYTES: usize = 64;
-const BYTES_MAX: usize = 4 * ValueFile::BYTES_MAX;
+const MAX_BYTES: usize = 4 * ValueFile::MAX_BYTES;
 
 #[derive(Default)]
 pub(super) struct History {
@@ -46,7 +46,7 @@ pub(super) enum Presence {
 impl History {
     /// Notes the node of an event, which was up before unless this is its join.
     pub(super) fn mention(&mut self, event: &Event) -> Result<&mut Node, Error> {
-        check_limit(self.bytes, BYTES_MAX, "bytes of names and values")?;
+        check_limit(self.bytes, MAX_BYTES, "bytes of names and values")?;
         Ok(self.nodes.entry(event.node.clone()).or_insert_with(|| {
             self.bytes += ENTRY_BYTES + event.node.len();
             let presence = if event.is_join() { Presence::Absent } else { Presence::Up };

@@ -11,7 +11,7 @@ use super::check_limit;
 use crate::json::compact;
 
 /// Leaves room for escaping the largest value.
-const ROW_BYTES_MAX: usize = 32 << 20;
+const MAX_ROW_BYTES: usize = 32 << 20;
 
 const COLUMNS: [&str; 6] = ["time", "node", "event", "key", "value", "bytes"];
 
@@ -84,7 +84,7 @@ impl<R: BufRead> Rows<R> {
     /// Reads one line, or several if a quoted CSV cell spans them.
     fn read_text(&mut self) -> Result<Option<String>, Error> {
         self.line = self.lines_read + 1;
-        let mut file = self.file.by_ref().take(ROW_BYTES_MAX as u64 + 1);
+        let mut file = self.file.by_ref().take(MAX_ROW_BYTES as u64 + 1);
         let mut text = String::new();
         let mut quotes = 0;
         loop {
@@ -92,7 +92,7 @@ impl<R: BufRead> Rows<R> {
                 Error::input(error.to_string()).hint("expected UTF-8 text, or a complete gzip or zstd file")
             })?;
             self.lines_read += 1;
-            check_limit(text.len(), ROW_BYTES_MAX, "bytes in one row")?;
+            check_limit(text.len(), MAX_ROW_BYTES, "bytes in one row")?;
 
             if matches!(self.format, Format::Csv(_)) {
                 quotes += text[text.len() - length..].matches('"').count();

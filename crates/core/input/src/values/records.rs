@@ -14,14 +14,14 @@ use super::too_many_error;
 use crate::json::compact;
 
 /// How deep to search for the array of records. Each level parses its part of the document again.
-const DEPTH_MAX: usize = 8;
+const MAX_DEPTH: usize = 8;
 
 /// The fraction of a document's array bytes that one array needs to be the obvious choice.
 const OBVIOUS_FRACTION: f64 = 0.9;
 
 /// Returns the records of a JSON document or stream, or else the lines.
 pub(super) fn split(text: &str) -> Result<Vec<Value>, Error> {
-    let stream = Deserializer::from_str(text).into_iter::<&RawValue>().take(ValueFile::COUNT_MAX + 1);
+    let stream = Deserializer::from_str(text).into_iter::<&RawValue>().take(ValueFile::MAX_COUNT + 1);
     let documents: Vec<&str> = match stream.map(|document| document.map(RawValue::get)).collect() {
         Ok(documents) => documents,
         // JSON Lines with extensions, such as Python's `NaN`.
@@ -54,7 +54,7 @@ pub(super) fn split(text: &str) -> Result<Vec<Value>, Error> {
 }
 
 fn lines(text: &str) -> impl Iterator<Item = &str> {
-    text.split(['\n', '\r']).filter(|line| !line.trim().is_empty()).take(ValueFile::COUNT_MAX + 1)
+    text.split(['\n', '\r']).filter(|line| !line.trim().is_empty()).take(ValueFile::MAX_COUNT + 1)
 }
 
 fn has_one_object_per_line(text: &str) -> bool {
@@ -112,7 +112,7 @@ struct RecordArrays<'a> {
 
 impl<'a> RecordArrays<'a> {
     fn search(&mut self, json: &'a str, depth: usize) -> Result<(), Error> {
-        if depth > DEPTH_MAX || !json.starts_with(['{', '[']) {
+        if depth > MAX_DEPTH || !json.starts_with(['{', '[']) {
             return Ok(());
         }
 
@@ -139,7 +139,7 @@ fn children(json: &str) -> Result<Vec<&str>, Error> {
         .map_err(|error| if error.is_data() { too_many_error() } else { invalid_json_error(&error) })
 }
 
-/// Stops at [`ValueFile::COUNT_MAX`], since a plain `Vec` or map would let a file allocate gigabytes.
+/// Stops at [`ValueFile::MAX_COUNT`], since a plain `Vec` or map would let a file allocate gigabytes.
 struct BoundedChildren;
 
 impl BoundedChildren {
@@ -148,7 +148,7 @@ impl BoundedChildren {
     ) -> Result<Vec<&'a str>, E> {
         let mut children = Vec::new();
         while let Some(child) = next()? {
-            if children.len() == ValueFile::COUNT_MAX {
+            if children.len() == ValueFile::MAX_COUNT {
                 return Err(E::custom("too many values"));
             }
             children.push(child.get());

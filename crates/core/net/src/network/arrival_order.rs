@@ -3,7 +3,7 @@
 use rumormill_protocol::{NodeId, Time};
 
 /// Tables smaller than this aren't worth pruning.
-const PRUNE_THRESHOLD_MIN: usize = 8;
+const MIN_PRUNE_THRESHOLD: usize = 8;
 
 /// The last scheduled arrival for each destination, which later packets must not precede.
 ///
@@ -33,7 +33,7 @@ impl ArrivalOrder {
             self.times.clear();
         } else if self.times.len() >= self.prune_threshold {
             self.times.retain(|(_, bound)| *bound > now);
-            self.prune_threshold = (2 * self.times.len()).max(PRUNE_THRESHOLD_MIN);
+            self.prune_threshold = (2 * self.times.len()).max(MIN_PRUNE_THRESHOLD);
         }
 
         match self.index(to) {

@@ -9,7 +9,7 @@ use crate::{PacketLog, TrafficCounters};
 
 /// Maximum number of packets in flight per sender, including duplicates, which amounts to about 20 MB. Any
 /// more are lost.
-pub const PACKETS_IN_FLIGHT_MAX: usize = 16_384;
+pub const MAX_PACKETS_IN_FLIGHT: usize = 16_384;
 
 /// An [`Uplink`] combined with a delay queue for packets of type `P`.
 ///
@@ -98,7 +98,7 @@ impl<P: Clone> Egress<P> {
 
     /// Queues a packet until `arrival`, or returns `false` if the queue is full.
     fn enqueue(&mut self, arrival: Time, packet: P) -> bool {
-        if self.in_flight.len() >= PACKETS_IN_FLIGHT_MAX {
+        if self.in_flight.len() >= MAX_PACKETS_IN_FLIGHT {
             return false;
         }
         self.in_flight.insert((arrival, self.sent), packet);

@@ -6,9 +6,9 @@ use rumormill_protocol::{IpVersion, NodeId, Time};
 
 use super::NetworkConfig;
 
-/// A link's queue holds this much traffic or `QUEUE_BYTES_MAX`, whichever is more.
-const QUEUE_MAX: Duration = Duration::from_secs(1);
-const QUEUE_BYTES_MAX: usize = 256 * 1024;
+/// A link's queue holds this much traffic or `MAX_QUEUE_BYTES`, whichever is more.
+const MAX_QUEUE: Duration = Duration::from_secs(1);
+const MAX_QUEUE_BYTES: usize = 256 * 1024;
 
 /// A node's link rates in bits per second, including headers. Each is at least 1, or `None` for unlimited.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -60,7 +60,7 @@ impl Downlink {
 
 /// The queueing delay beyond which packets are dropped.
 pub(super) fn max_queue_delay(bits_per_second: u64, ip: IpVersion) -> Duration {
-    QUEUE_MAX.max(transmission_time(bits_per_second, ip, 0, QUEUE_BYTES_MAX))
+    MAX_QUEUE.max(transmission_time(bits_per_second, ip, 0, MAX_QUEUE_BYTES))
 }
 
 /// The serialization delay for packets with `bytes` of total UDP payload.

@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use rumormill_protocol::{IpVersion, NodeId, NodeSet, Time};
 
-use super::{Egress, Impairment, NetworkConfig, PACKETS_IN_FLIGHT_MAX, PacketProtocol, Uplink};
+use super::{Egress, Impairment, MAX_PACKETS_IN_FLIGHT, NetworkConfig, PacketProtocol, Uplink};
 use crate::TrafficCounters;
 
 const PEER: Option<NodeId> = Some(NodeId(1));
@@ -274,7 +274,7 @@ fn fast_links_queue_one_second_of_traffic() {
 #[test]
 fn packets_in_flight_are_limited() {
     let mut egress = network(NetworkConfig { latency: ms(1_000), ..NetworkConfig::default() });
-    (0..PACKETS_IN_FLIGHT_MAX + 10).for_each(|number| egress.send(Time::ZERO, PEER, 1_000, number));
+    (0..MAX_PACKETS_IN_FLIGHT + 10).for_each(|number| egress.send(Time::ZERO, PEER, 1_000, number));
     assert_eq!(sent(&egress, Time(u64::MAX), 0).lost_packets, 10);
 }
 

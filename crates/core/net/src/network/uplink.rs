@@ -15,7 +15,7 @@ use super::{
 use crate::{PacketLog, TrafficCounters, Transmission};
 
 /// Minimum extra delay of a reordered packet.
-const REORDER_DELAY_MIN: Duration = Duration::from_millis(1);
+const MIN_REORDER_DELAY: Duration = Duration::from_millis(1);
 
 /// The network as seen by one sender, including any active faults.
 ///
@@ -463,7 +463,7 @@ impl Uplink {
             self.arrival_order.earliest_arrival(now, to).max(departure + delay + self.draw_latency(path));
 
         if chance(self.config.reorder, &mut self.random) {
-            arrival += self.draw_latency(path).max(REORDER_DELAY_MIN);
+            arrival += self.draw_latency(path).max(MIN_REORDER_DELAY);
         } else if arrival > departure {
             self.arrival_order.raise(now, to, arrival);
         }

@@ -17,7 +17,7 @@ use rustls::{
 use webpki::ring::ED25519;
 
 /// The cache is cleared when it reaches this size.
-const CACHED_MAX: usize = 1 << 18;
+const MAX_CACHED: usize = 1 << 18;
 
 type Fingerprint = [u8; SHA256_OUTPUT_LEN];
 
@@ -55,7 +55,7 @@ impl SignatureVerificationAlgorithm for CachingVerifier {
         ED25519.verify_signature(public_key, message, signature)?;
 
         let mut valid = self.valid();
-        if valid.len() >= CACHED_MAX {
+        if valid.len() >= MAX_CACHED {
             valid.clear();
         }
         valid.insert(fingerprint);

@@ -14,10 +14,10 @@ use crate::{
 };
 
 /// The shortest fault-free period from which a rate is computed.
-const FAULT_FREE_SECONDS_MIN: f64 = 10.0;
+const MIN_FAULT_FREE_SECONDS: f64 = 10.0;
 
 /// Nodes that were up for a smaller fraction of the phase have noisy rates, so percentiles exclude them.
-const UPTIME_FRACTION_MIN: f64 = 0.1;
+const MIN_UPTIME_FRACTION: f64 = 0.1;
 
 /// Each byte counts once, at its sender.
 pub(super) fn finish(end: &End<'_>, run: &mut Run) {
@@ -73,7 +73,7 @@ fn add_rates(metrics: &mut Metrics, total: &TrafficCounters, node_seconds: f64, 
 
 /// Percentiles use the nearest rank, so each is the rate of a real node. `seconds` has their uptimes.
 fn add_busiest_nodes(metrics: &mut Metrics, nodes: &[TrafficCounters], seconds: &[f64], ip: IpVersion) {
-    let shortest = seconds.iter().copied().fold(0.0, f64::max) * UPTIME_FRACTION_MIN;
+    let shortest = seconds.iter().copied().fold(0.0, f64::max) * MIN_UPTIME_FRACTION;
     let long_lived = nodes.iter().zip(seconds).filter(|&(_, &seconds)| seconds > 0.0 && seconds >= shortest);
     let mut rates: Vec<_> = long_lived.map(|(node, seconds)| node.wire_bytes(ip) as f64 / seconds).collect();
     rates.sort_by(f64::total_cmp);
@@ -153,7 +153,7 @@ fn fault_free_parts<'a>(traffic: &'a Traffic<'_>, faults: &[FaultReport]) -> Opt
     }
 
     let seconds = length_us / 1e6 * parts.len() as f64;
-    (seconds >= FAULT_FREE_SECONDS_MIN).then_some(parts)
+    (seconds >= MIN_FAULT_FREE_SECONDS).then_some(parts)
 }
 
 #[cfg(test)]

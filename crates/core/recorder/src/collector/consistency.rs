@@ -17,7 +17,7 @@ use crate::{
 };
 
 /// Even in a fast cluster, backoff and repair timers can hold up a write for this long.
-const QUIET_TIME_MIN: Duration = Duration::from_secs(60);
+const MIN_QUIET_TIME: Duration = Duration::from_secs(60);
 
 #[derive(Debug, Default)]
 pub(crate) struct ConsistencyCollector {
@@ -117,7 +117,7 @@ impl ConsistencyCollector {
 
     /// Whether the cluster has been idle for so long that missing writes are no longer in flight.
     fn is_quiet(&self, at: Time, truth: &GroundTruth) -> bool {
-        !is_impaired(truth) && self.idle_time(at, truth) >= truth.deliveries.gap_max().max(QUIET_TIME_MIN)
+        !is_impaired(truth) && self.idle_time(at, truth) >= truth.deliveries.gap_max().max(MIN_QUIET_TIME)
     }
 
     /// The time since the last write, delivery, membership change or fault.

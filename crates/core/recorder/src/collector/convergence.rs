@@ -17,10 +17,10 @@ use crate::{
 };
 
 /// How many undelivered writes are listed as anomalies.
-const MISSING_MAX: usize = 3;
+const MAX_MISSING: usize = 3;
 
 /// How many writes are sampled to estimate the effect of stalls.
-const COMPLETIONS_MAX: usize = 10_000;
+const MAX_COMPLETIONS: usize = 10_000;
 
 /// Computes how fast writes reached the nodes.
 ///
@@ -178,7 +178,7 @@ impl ConvergenceTotals {
 
         self.missing.push((reach.dot, anomaly));
         self.missing.sort_by_key(|(dot, anomaly)| (anomaly.at_us, Reverse(*dot)));
-        self.missing.truncate(MISSING_MAX);
+        self.missing.truncate(MAX_MISSING);
     }
 }
 
@@ -190,7 +190,7 @@ impl ClockEffects {
             && let Some(last) = reach.completed()
         {
             self.completions.add(reach.number(), reach.scheduled_at..last.max(reach.scheduled_at));
-            self.completions.limit(COMPLETIONS_MAX);
+            self.completions.limit(MAX_COMPLETIONS);
         }
     }
 }

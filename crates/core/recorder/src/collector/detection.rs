@@ -21,7 +21,7 @@ use crate::{
 
 /// How long a run must continue after a fault to show whether the cluster recovers. Until then, an unnoticed
 /// restart is not an anomaly.
-pub const RECOVERY_WAIT_MIN: Duration = Duration::from_secs(5);
+pub const MIN_RECOVERY_WAIT: Duration = Duration::from_secs(5);
 
 /// How long a join may take to propagate before it is an anomaly.
 const JOIN_DEADLINE: Duration = Duration::from_secs(30);
@@ -179,7 +179,7 @@ impl DetectionCollector {
         if let Some(restarted) = truth.generations.restarted(member)
             && (has_old_view || is_gone && !truth.generations.knows_generation(observer, member))
         {
-            if at < restarted + RECOVERY_WAIT_MIN {
+            if at < restarted + MIN_RECOVERY_WAIT {
                 return;
             }
             self.wrong_views.record(AnomalyKind::RestartUnknown, member, restarted, observer);

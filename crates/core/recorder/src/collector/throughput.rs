@@ -21,16 +21,16 @@ use crate::{
 };
 
 /// A write is late if it is issued more than this far behind schedule.
-const DELAY_MAX: Duration = Duration::from_millis(100);
+const MAX_DELAY: Duration = Duration::from_millis(100);
 
 /// The same for programs, which start a command for each write.
-const COMMAND_DELAY_MAX: Duration = Duration::from_secs(1);
+const MAX_COMMAND_DELAY: Duration = Duration::from_secs(1);
 
 /// How many writes are sampled to compute the latency trend.
-const SAMPLED_MAX: usize = 4_096;
+const MAX_SAMPLED: usize = 4_096;
 
 /// Below this delivery ratio, measured writes may be stuck behind those of the warm-up.
-const ARRIVED_FRACTION_MIN: f64 = 0.99;
+const MIN_ARRIVED_FRACTION: f64 = 0.99;
 
 /// Counts offered, late and delivered writes.
 #[derive(Debug, Default)]
@@ -90,13 +90,13 @@ impl Collector for ThroughputCollector {
         let receivers = ratio(awaited, totals.writes as f64);
         let arrived = totals.deliveries + totals.superseded_pairs;
         let arrived_fraction = ratio(arrived as f64, awaited);
-        let backlog = totals.backlog(measured.start, arrived_fraction < ARRIVED_FRACTION_MIN);
+        let backlog = totals.backlog(measured.start, arrived_fraction < MIN_ARRIVED_FRACTION);
 
         // Outstanding writes also pile up during faults, and while a high-latency pipeline fills. Neither is
         // a backlog.
         let is_comparable =
             end.case.plan().faults.iter().all(|fault| fault.kind == FaultKind::Crash) && !end.is_interrupted;
-        let is_slower_or_lossy = backlog.is_rising() || arrived_fraction < ARRIVED_FRACTION_MIN;
+        let is_slower_or_lossy = backlog.is_rising() || arrived_fraction < MIN_ARRIVED_FRACTION;
         let falls_behind = is_comparable
             && is_slower_or_lossy
             && (totals.outstanding.falls_behind(awaited, receivers)
@@ -204,13 +204,13 @@ fn add_latency(
             reach.number(),
             WriteLatency { scheduled_at: reach.scheduled_at, latency: at - reach.scheduled_at },
         );
-        sample.limit(SAMPLED_MAX);
+        sample.limit(MAX_SAMPLED);
     }
 }
 
 /// Whether a measured write issued at `at` is late. Delays are excused if a fault affects the writer.
 fn is_late(request: &WriteRequest, at: Time, truth: &GroundTruth) -> bool {
-    let delay_max = if truth.writes.measures_latency_from_issue { COMMAND_DELAY_MAX } else { DELAY_MAX };
+    let delay_max = if truth.writes.measures_latency_from_issue { MAX_COMMAND_DELAY } else { MAX_DELAY };
     let writer = request.writer;
     truth.writes.counts(request.at)
         && at - request.at > delay_max

@@ -10,7 +10,7 @@ use rumormill_scenario::Case;
 use crate::{collector::End, traffic::Traffic};
 
 /// Nodes that were up for less than this fraction of the phase are ignored because their rates are noisy.
-const UPTIME_FRACTION_MIN: f64 = 0.1;
+const MIN_UPTIME_FRACTION: f64 = 0.1;
 
 pub(super) fn finish(end: &End<'_>, run: &mut Run) {
     let traffic = end.traffic;
@@ -56,7 +56,7 @@ pub(super) fn finish(end: &End<'_>, run: &mut Run) {
 fn long_lived_nodes<'a>(
     traffic: &'a Traffic<'_>,
 ) -> impl Iterator<Item = (NodeId, &'a TrafficCounters, f64)> {
-    let shortest = traffic.seconds() * UPTIME_FRACTION_MIN;
+    let shortest = traffic.seconds() * MIN_UPTIME_FRACTION;
     let nodes = (0..).map(NodeId).zip(&traffic.counters_by_node).zip(&traffic.live_seconds);
     nodes
         .filter(move |&(_, &seconds)| seconds > shortest)

@@ -162,7 +162,7 @@ impl<'a> Recorder<'a> {
 
         let mut worst: Vec<Anomaly> = Vec::new();
         for anomaly in all {
-            if worst.len() < Anomaly::LISTED_MAX || worst.last().is_some_and(|last| last.kind != anomaly.kind)
+            if worst.len() < Anomaly::MAX_LISTED || worst.last().is_some_and(|last| last.kind != anomaly.kind)
             {
                 worst.push(anomaly);
             }

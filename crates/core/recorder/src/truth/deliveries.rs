@@ -6,11 +6,11 @@ use rumormill_protocol::Time;
 
 /// Push gossip misses a straggler with a probability of about 1/e per round, so a healthy cluster practically
 /// never goes this many rounds without a delivery.
-const IDLE_ROUNDS_MAX: u32 = 20;
+const MAX_IDLE_ROUNDS: u32 = 20;
 
 /// Leaves room for a retransmission timeout, even if no delivery has needed one yet.
-const TIME_TO_SPREAD_MIN: Duration = Duration::from_secs(2);
-const TIME_TO_SPREAD_MAX: Duration = Duration::from_secs(10);
+const MIN_TIME_TO_SPREAD: Duration = Duration::from_secs(2);
+const MAX_TIME_TO_SPREAD: Duration = Duration::from_secs(10);
 
 /// When writes last arrived, and how long they have taken.
 #[derive(Debug, Default)]
@@ -40,14 +40,14 @@ impl DeliveryPace {
     /// How long a node must stay up after a write to have had its chance to pass it on or to get it.
     pub(crate) fn time_to_spread(&self) -> Duration {
         if self.latency_max.is_zero() {
-            return TIME_TO_SPREAD_MAX;
+            return MAX_TIME_TO_SPREAD;
         }
-        (2 * self.latency_max).clamp(TIME_TO_SPREAD_MIN, TIME_TO_SPREAD_MAX)
+        (2 * self.latency_max).clamp(MIN_TIME_TO_SPREAD, MAX_TIME_TO_SPREAD)
     }
 
     /// The longest gap between deliveries that slowness can explain. The observed latency covers what the
     /// scenario doesn't reveal, such as backlogs or a library's intervals.
     pub(crate) fn gap_max(&self) -> Duration {
-        (self.round * IDLE_ROUNDS_MAX).max(2 * self.latency_max)
+        (self.round * MAX_IDLE_ROUNDS).max(2 * self.latency_max)
     }
 }

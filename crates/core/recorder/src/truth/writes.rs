@@ -18,10 +18,10 @@ use forgotten::ForgottenWrites;
 pub(crate) use reach::WriteCoverage;
 
 /// The shortest time for which a write stays open. Events of different nodes come only roughly in order.
-const WAIT_MIN: Duration = Duration::from_secs(1);
+const MIN_WAIT: Duration = Duration::from_secs(1);
 
 /// How long to wait for an unordered write before treating it as undelivered.
-const WAIT_MAX: Duration = Duration::from_secs(300);
+const MAX_WAIT: Duration = Duration::from_secs(300);
 
 /// Tracks writes and their deliveries, with one entry per delivery of an open write.
 ///
@@ -423,7 +423,7 @@ impl Writes {
         }
 
         self.open.retain(|dot, write| match write.scheduled_at {
-            Some(at) if self.ignored_nodes.contains(dot.writer) && now - at > WAIT_MAX => {
+            Some(at) if self.ignored_nodes.contains(dot.writer) && now - at > MAX_WAIT => {
                 self.forgotten.entry(dot.writer).or_default().add(dot.counter, false);
                 false
             }
@@ -494,7 +494,7 @@ impl Writes {
     ) {
         // Evaluating a write reads all its arrivals, so skip the writers that only have recent ones.
         let old =
-            self.open.iter().filter(|(_, write)| write.scheduled_at.is_some_and(|at| now - at >= WAIT_MIN));
+            self.open.iter().filter(|(_, write)| write.scheduled_at.is_some_and(|at| now - at >= MIN_WAIT));
         let writers: BTreeSet<_> = old.map(|(dot, _)| dot.writer).collect();
         let is_selected = |writer| writers.contains(&writer);
         self.all_since(Time::ZERO, receivers, is_selected, |reach| {

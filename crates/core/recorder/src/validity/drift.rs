@@ -17,18 +17,18 @@ use crate::{
 };
 
 /// The smallest relative change that counts as drift.
-const CHANGE_MIN: f64 = 0.05;
+const MIN_CHANGE: f64 = 0.05;
 
 /// A change must exceed this number of standard errors.
-const ERRORS_MIN: f64 = 3.0;
+const MIN_ERRORS: f64 = 3.0;
 
-/// Like [`ERRORS_MIN`], for bandwidth noise caused by varying value sizes. It is lower because that estimate
+/// Like [`MIN_ERRORS`], for bandwidth noise caused by varying value sizes. It is lower because that estimate
 /// assumes that values make up all of the traffic.
-const SIZE_ERRORS_MIN: f64 = 2.0;
+const MIN_SIZE_ERRORS: f64 = 2.0;
 
-/// Like [`ERRORS_MIN`], for noise estimated from the second half alone. It is higher because that estimate
+/// Like [`MIN_ERRORS`], for noise estimated from the second half alone. It is higher because that estimate
 /// has only four degrees of freedom, with which noise exceeds it in 0.2% of runs.
-const PLATEAU_ERRORS_MIN: f64 = 6.0;
+const MIN_PLATEAU_ERRORS: f64 = 6.0;
 
 /// Running sums for computing a mean and variance.
 #[derive(Clone, Copy, Debug, Default)]
@@ -87,7 +87,7 @@ fn of_state(traffic: &Traffic<'_>, truth: &GroundTruth, writes: u64) -> Option<P
     // Nodes that start empty always grow, which only matters if they keep resending their values.
     let resent_bytes = (to_bytes - from_bytes) * traffic.messages(MessageCategory::Delta) as f64;
     let wire_bytes: u64 = traffic.counters_by_node.iter().map(|node| node.wire_bytes(case.network.ip)).sum();
-    if case.owner_count() == 0 && resent_bytes <= CHANGE_MIN * wire_bytes as f64 {
+    if case.owner_count() == 0 && resent_bytes <= MIN_CHANGE * wire_bytes as f64 {
         return None;
     }
 
@@ -96,7 +96,7 @@ fn of_state(traffic: &Traffic<'_>, truth: &GroundTruth, writes: u64) -> Option<P
     let error = (2.0 * replaced * file_sizes(case).variance()).sqrt();
     let change = (after.sum - before.sum).abs();
     problem_if!(
-        change > (CHANGE_MIN * before.sum).max(ERRORS_MIN * error),
+        change > (MIN_CHANGE * before.sum).max(MIN_ERRORS * error),
         Warning,
         "drift",
         "Per-node state {} from {} to {} during the measured phase, so the metrics depend on its duration. \
@@ -139,9 +139,9 @@ fn of_bandwidth(traffic: &Traffic<'_>, writes: u64) -> Option<Problem> {
     let trend = if has_churn {
         change_under_churn(traffic, &bytes)
     } else {
-        change_between_halves(&bytes, CHANGE_MIN)
+        change_between_halves(&bytes, MIN_CHANGE)
     };
-    let change = trend.or((growth > CHANGE_MIN).then_some(growth))?;
+    let change = trend.or((growth > MIN_CHANGE).then_some(growth))?;
 
     // The two halves write different values from the file. A large value affects several consecutive parts,
     // so the variance between parts underestimates this noise.
@@ -158,7 +158,7 @@ fn of_bandwidth(traffic: &Traffic<'_>, writes: u64) -> Option<Problem> {
         ("Bandwidth", "Increase phases.warm_up, unless the cause is overload or writes at fixed times.")
     };
     problem_if!(
-        change.abs() > SIZE_ERRORS_MIN * error,
+        change.abs() > MIN_SIZE_ERRORS * error,
         Warning,
         "drift",
         "{quantity} {} by {} between the two halves of the measured phase, so it depends on the duration. \
@@ -178,7 +178,7 @@ fn change_under_churn(traffic: &Traffic<'_>, bytes: &[f64]) -> Option<f64> {
 
     // Growth continues for at least the retention time, so a smaller change matters in a shorter run.
     let case = traffic.case;
-    let mut change_min = CHANGE_MIN;
+    let mut change_min = MIN_CHANGE;
     if let Some(retention) = case.subject().key_expiry.after_leave
         && !case.plan().leaves.is_empty()
     {
@@ -199,8 +199,8 @@ fn rise_to_plateau(parts: &[f64]) -> Option<f64> {
     let (before, _) = mean(first);
     let (plateau, error) = mean(second);
     let rise = plateau - before;
-    let is_material = rise / 2.0 > CHANGE_MIN * plateau;
-    let exceeds_noise = rise > PLATEAU_ERRORS_MIN * error.hypot(error);
+    let is_material = rise / 2.0 > MIN_CHANGE * plateau;
+    let exceeds_noise = rise > MIN_PLATEAU_ERRORS * error.hypot(error);
     (is_material && exceeds_noise && before > 0.0).then(|| rise / before)
 }
 
@@ -243,7 +243,7 @@ fn change_between_halves(parts: &[f64], change_min: f64) -> Option<f64> {
     let (before, before_error) = mean(first);
     let (after, after_error) = mean(second);
     let change = after - before;
-    let threshold = (change_min * before).max(ERRORS_MIN * before_error.hypot(after_error));
+    let threshold = (change_min * before).max(MIN_ERRORS * before_error.hypot(after_error));
     (change.abs() > threshold && before > 0.0).then(|| change / before)
 }
 
@@ -253,11 +253,11 @@ mod tests {
 
     #[test]
     fn drift_is_a_change_that_exceeds_the_noise() {
-        let change = |bytes: [u32; 8]| change_between_halves(&bytes.map(f64::from), CHANGE_MIN);
+        let change = |bytes: [u32; 8]| change_between_halves(&bytes.map(f64::from), MIN_CHANGE);
         assert_eq!(change([100, 102, 98, 100, 150, 152, 148, 150]), Some(0.5));
         assert_eq!(change([100, 400, 0, 100, 150, 0, 600, 150]), None);
         assert_eq!(change([100, 100, 100, 100, 104, 104, 104, 104]), None);
-        assert_eq!((change([0; 8]), change_between_halves(&[], CHANGE_MIN)), (None, None));
+        assert_eq!((change([0; 8]), change_between_halves(&[], MIN_CHANGE)), (None, None));
     }
 
     #[test]

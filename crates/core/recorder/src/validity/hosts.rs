@@ -25,7 +25,7 @@ const SIGNIFICANCE: f64 = 0.001;
 const OUTLIER_FACTOR: f64 = 1.5;
 
 /// The most hosts that a message lists by name, in addition to the worst one.
-const HOSTS_NAMED_MAX: usize = 4;
+const MAX_NAMED_HOSTS: usize = 4;
 
 pub(super) fn lost_host(agent: &AgentResult) -> Option<Problem> {
     let problem = problem_if!(
@@ -66,7 +66,7 @@ pub(super) fn worst_problems(fleet: &FleetResult, rules: &[MachineRule]) -> Vec<
 
     let mut others = match other_hosts.len() {
         0 => String::new(),
-        1..=HOSTS_NAMED_MAX => format!(" This also affects {}.", list(&other_hosts)),
+        1..=MAX_NAMED_HOSTS => format!(" This also affects {}.", list(&other_hosts)),
         more => format!(" This also affects {more} other hosts."),
     };
     for problem in &mut problems {

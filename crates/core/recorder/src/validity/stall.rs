@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 /// The shortest stall that makes a run saturated. It equals the default probe timeout, so peers suspect a
 /// node that stalls for longer.
-const LONG_STALL_MIN: Duration = Duration::from_millis(500);
+const MIN_LONG_STALL: Duration = Duration::from_millis(500);
 
 /// A time in which a thread should have run but did not.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -46,7 +46,7 @@ fn time_without(stalls: &[Stall], began: Time, end: Time) -> Duration {
     time
 }
 
-/// Finds the longest stall of at least [`LONG_STALL_MIN`] that ended in a phase selected by `among`. `phases`
+/// Finds the longest stall of at least [`MIN_LONG_STALL`] that ended in a phase selected by `among`. `phases`
 /// lists all phases in order, with their start times. Consecutive short stalls don't add up.
 pub(crate) fn longest_stall(
     stalls: &[Stall],
@@ -54,7 +54,7 @@ pub(crate) fn longest_stall(
     among: impl Fn(Phase) -> bool,
 ) -> Option<LongestStall> {
     let mut stalls =
-        merge_overlapping(stalls.iter().copied().filter(|stall| stall.lasted >= LONG_STALL_MIN).collect());
+        merge_overlapping(stalls.iter().copied().filter(|stall| stall.lasted >= MIN_LONG_STALL).collect());
     stalls
         .retain(|stall| phase_at(phases, stall.began + stall.lasted).is_some_and(|(phase, _)| among(phase)));
 

@@ -21,7 +21,7 @@ use crate::{
 };
 
 /// A periodic strategy that completes less than this fraction of its rounds is behind schedule.
-const COMPLETED_SYNC_FRACTION_MIN: f64 = 0.9;
+const MIN_COMPLETED_SYNC_FRACTION: f64 = 0.9;
 /// Warn that CPU time isn't modeled if a real node would need more than this fraction of a core.
 const CORE_WARNING_FRACTION: f64 = 0.3;
 /// How many membership updates fill a 1,400 B packet. A longer queue leaves no space for writes.
@@ -158,7 +158,7 @@ pub(super) fn byte_count_mismatch(Facts { run, .. }: &Facts<'_>) -> Option<Probl
 pub(super) fn sync_behind(facts: &Facts<'_>) -> Option<Problem> {
     let fraction = facts.end.traffic.completed_sync_fraction()?;
     problem_if!(
-        fraction < COMPLETED_SYNC_FRACTION_MIN,
+        fraction < MIN_COMPLETED_SYNC_FRACTION,
         Warning,
         code::SYNC_BEHIND,
         "Only {} of the scheduled sync rounds took place because the links were still busy, so the \

@@ -7,7 +7,7 @@ use crate::scale::{Scale, tick_label};
 /// The approximate number of labels on an axis.
 const TICKS: usize = 6;
 /// With at most this many values, each value of a parameter gets its own tick.
-const PARAMETER_TICKS_MAX: usize = 8;
+const MAX_PARAMETER_TICKS: usize = 8;
 
 #[derive(Clone, Debug)]
 pub(super) struct Axis {
@@ -31,7 +31,7 @@ impl Axis {
     pub(super) fn over(parameter: &Parameter) -> Self {
         let positions: Vec<_> = parameter.values.iter().filter_map(|value| parameter.number(value)).collect();
         let scale = Scale::through(&positions, parameter.is_size());
-        let ticks = if positions.len() > PARAMETER_TICKS_MAX { scale.ticks(TICKS) } else { positions };
+        let ticks = if positions.len() > MAX_PARAMETER_TICKS { scale.ticks(TICKS) } else { positions };
         let ticks = ticks.into_iter().map(|tick| (tick, parameter.label_at(tick))).collect();
         Self { name: parameter.title() + scale.note(), scale, ticks }
     }

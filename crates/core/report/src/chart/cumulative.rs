@@ -15,7 +15,7 @@ const SEGMENTS: u32 = 120;
 /// Curves that never differ by this fraction of the nodes are drawn as one.
 const COINCIDENT_FRACTION: f64 = 0.02;
 /// More curves get a legend instead of labels.
-const LABELED_CURVES_MAX: usize = 2;
+const MAX_LABELED_CURVES: usize = 2;
 /// The percentile axis ends at 99.99%.
 const NINES: f64 = 4.0;
 
@@ -57,7 +57,7 @@ pub(crate) fn spread<'a>(report: &Report) -> Drawing<'a> {
     }
 
     let has_legend =
-        curves.len() > LABELED_CURVES_MAX || curves.iter().any(|(_, line)| line.marks[0].has_ring);
+        curves.len() > MAX_LABELED_CURVES || curves.iter().any(|(_, line)| line.marks[0].has_ring);
     for (names, line) in curves.iter_mut().filter(|_| report.summary.rows.len() > 1) {
         *(if has_legend { &mut line.name } else { &mut line.marks[0].label }) = list(names);
     }

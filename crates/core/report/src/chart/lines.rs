@@ -15,7 +15,7 @@ const TOP_MARGIN: f64 = 24.0;
 const BOTTOM_MARGIN: f64 = 38.0;
 const RIGHT_MARGIN: f64 = 12.0;
 /// The names of the lines move to a legend if they need more than this fraction of the width.
-const NAME_FRACTION_MAX: f64 = 0.3;
+const MAX_NAME_FRACTION: f64 = 0.3;
 const LABEL_HEIGHT: f64 = 14.0;
 const RING_RADIUS: f64 = 8.5;
 /// The length of the arrow that marks a lower bound.
@@ -140,7 +140,7 @@ impl LineChart {
         let name_width =
             chart.legend.iter().map(|(_, name)| text_width(name) * BOLD + 8.0).fold(0.0, f64::max);
         let has_names = chart.kind == "lines"
-            && (1.0..NAME_FRACTION_MAX * size.width).contains(&name_width)
+            && (1.0..MAX_NAME_FRACTION * size.width).contains(&name_width)
             && LABEL_HEIGHT * (self.lines.len() + 5) as f64 <= size.height;
         let mut frame = Frame::new(self, size, if has_names { name_width } else { RIGHT_MARGIN });
         if has_names {

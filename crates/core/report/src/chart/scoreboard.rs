@@ -18,7 +18,7 @@ use crate::{
     scale::{Scale, tick_label},
 };
 
-const ROW_HEIGHT_MIN: f64 = 58.0;
+const MIN_ROW_HEIGHT: f64 = 58.0;
 /// The height of the text above a row's histogram.
 const TEXT_HEIGHT: f64 = 34.0;
 const BASELINE: f64 = 26.0;
@@ -68,7 +68,7 @@ pub(crate) enum RowLabels {
 }
 
 fn row_height(report: &Report, size: Size) -> f64 {
-    ((size.height - AXIS_HEIGHT) / report.summary.rows.len() as f64).max(ROW_HEIGHT_MIN)
+    ((size.height - AXIS_HEIGHT) / report.summary.rows.len() as f64).max(MIN_ROW_HEIGHT)
 }
 
 /// The first column: each row's name, and its traffic relative to the baseline.

@@ -10,8 +10,8 @@ use super::{
 use crate::layout::Layout;
 
 /// Slide size limits, in multiples of 16 × 9 CSS pixels. Text looks smaller on a larger slide.
-const UNITS_MIN: u32 = 56;
-const UNITS_MAX: u32 = 400;
+const MIN_UNITS: u32 = 56;
+const MAX_UNITS: u32 = 400;
 /// A slide grows in steps of this size until its charts fit.
 const UNITS_STEP: usize = 4;
 
@@ -22,7 +22,7 @@ const TITLE_LINE_HEIGHT: f64 = 24.0;
 /// Title character width relative to other labels.
 const TITLE_WIDTH_FACTOR: f64 = 1.5;
 const LINE_HEIGHT: f64 = 16.0;
-const CHART_SIZE_MIN: Size = Size { width: 260.0, height: 280.0 };
+const MIN_CHART_SIZE: Size = Size { width: 260.0, height: 280.0 };
 
 /// Charts below a title and the conditions, as a 16:9 SVG file. Returns `None` if no chart has data.
 pub(super) fn slide(layout: &Layout, title: &str, drawings: &[Drawing<'_>]) -> Option<String> {
@@ -45,7 +45,7 @@ pub(super) fn slide(layout: &Layout, title: &str, drawings: &[Drawing<'_>]) -> O
     let caption =
         distinct(drafts.iter().flat_map(|chart| chart.captions.iter().map(String::as_str))).join(" ");
     let slide = Slide { title, conditions: conditions.join(" · "), caption, drawings, drafts: &drafts };
-    let svg = (UNITS_MIN..=UNITS_MAX).step_by(UNITS_STEP).find_map(|units| slide.draw(units))?;
+    let svg = (MIN_UNITS..=MAX_UNITS).step_by(UNITS_STEP).find_map(|units| slide.draw(units))?;
     Some(inline_styles(&svg.finish_standalone(title, FONTS)))
 }
 
@@ -82,7 +82,7 @@ impl Slide<'_> {
         let title_height = LINE_HEIGHT * titles.iter().map(Vec::len).max()? as f64 + 6.0;
         let size = Size { width, height: row_height - title_height - 2.0 };
 
-        let mut fits = size.width >= CHART_SIZE_MIN.width && size.height >= CHART_SIZE_MIN.height;
+        let mut fits = size.width >= MIN_CHART_SIZE.width && size.height >= MIN_CHART_SIZE.height;
         for (position, (draw, title)) in self.drawings.iter().zip(&titles).enumerate() {
             let legend = legend(&draw(size)?, width);
             let chart = draw(Size { height: size.height - legend.height(), ..size })?;
@@ -95,7 +95,7 @@ impl Slide<'_> {
             svg.nest((x, y + title_height), &drawn);
         }
 
-        (fits || units == UNITS_MAX).then_some(svg)
+        (fits || units == MAX_UNITS).then_some(svg)
     }
 }
 

@@ -3,7 +3,7 @@
 use rumormill_results::{Level, Metric, Parameter, Row, Status, Summary};
 
 use super::{
-    Chart, Drawing, VARIANTS_MAX,
+    Chart, Drawing, MAX_VARIANTS,
     axis::Axis,
     colors, group_by,
     lines::{Guide, Line, LineChart, Mark},
@@ -11,7 +11,7 @@ use super::{
 use crate::scale::Scale;
 
 /// With more lines, a metric gets one chart per value of another parameter.
-const LINES_MAX: usize = 5;
+const MAX_LINES: usize = 5;
 /// Values that differ by less than this factor aren't worth a chart.
 const FLAT_FACTOR: f64 = 1.05;
 
@@ -34,7 +34,7 @@ pub(crate) fn curves<'a>(summary: &Summary, metric: Metric) -> Vec<Drawing<'a>> 
     others.retain(|other| other.key != axis.key);
 
     let has_many_lines =
-        summary.has_variants() || others.len() > 1 && rows.len() > LINES_MAX * axis.values.len();
+        summary.has_variants() || others.len() > 1 && rows.len() > MAX_LINES * axis.values.len();
     let panel = if has_many_lines && !others.is_empty() { Some(others.remove(0)) } else { None };
 
     let guides = Guide::thresholds(summary, metric);
@@ -52,11 +52,11 @@ pub(crate) fn curves<'a>(summary: &Summary, metric: Metric) -> Vec<Drawing<'a>> 
 
         let named = rows.into_iter().map(|row| (summary.row_label(row, &others), marks(row, metric, &axis)));
         let mut lines = lines(named);
-        if lines.len() > VARIANTS_MAX {
+        if lines.len() > MAX_VARIANTS {
             chart
                 .captions
-                .push(format!("The chart shows the first {VARIANTS_MAX} of {} lines.", lines.len()));
-            lines.truncate(VARIANTS_MAX);
+                .push(format!("The chart shows the first {MAX_VARIANTS} of {} lines.", lines.len()));
+            lines.truncate(MAX_VARIANTS);
         }
         drawings.push(
             LineChart { chart, x: Axis::over(&axis), y: y.clone(), lines, guides: guides.clone() }.drawing(),

@@ -14,7 +14,7 @@ use self::{
     panels::{PANELS, Panel, Signal},
 };
 use super::{
-    Chart, Size, VARIANTS_MAX, color, colors,
+    Chart, MAX_VARIANTS, Size, color, colors,
     svg::{Anchor, BOLD, Svg, text_width},
 };
 use crate::scale::{Scale, tick_label};
@@ -28,7 +28,7 @@ const TICK_SPACING: f64 = 70.0;
 /// A long run is downsampled until its points are about this far apart.
 const POINT_SPACING: f64 = 3.0;
 /// A line continues across this many intervals without a value, which are common at low write rates.
-const BRIDGED_INTERVALS_MAX: usize = 2;
+const MAX_BRIDGED_INTERVALS: usize = 2;
 /// The number of line widths in the stylesheet.
 const DEPTHS: usize = 4;
 
@@ -113,7 +113,7 @@ impl Timeline {
         let resolution_seconds = (axis.to_seconds - axis.from_seconds) * POINT_SPACING / (axis.right - LEFT);
 
         let mut tracks = Vec::new();
-        let numbers = colors(self.tracks.iter().take(VARIANTS_MAX).map(|track| track.variant.as_str()));
+        let numbers = colors(self.tracks.iter().take(MAX_VARIANTS).map(|track| track.variant.as_str()));
         for (track, number) in
             self.tracks.iter().zip(numbers).filter(|(track, _)| !track.intervals.is_empty())
         {
@@ -262,7 +262,7 @@ fn draw_signal(
         })
         .collect();
 
-    for segment in points.chunk_by(|left, right| right.0 - left.0 <= BRIDGED_INTERVALS_MAX + 1) {
+    for segment in points.chunk_by(|left, right| right.0 - left.0 <= MAX_BRIDGED_INTERVALS + 1) {
         let line = |pick: fn(&SampledRate) -> f64| -> Vec<_> {
             segment.iter().map(|(_, x, value)| (*x, y(pick(value)))).collect()
         };

@@ -5,7 +5,7 @@ use rumormill_results::printable_lines;
 use super::error::FileProblem;
 
 /// A sanity limit for parsed numbers, in seconds or bytes per second. No cluster sends a petabyte per second.
-pub(crate) const NUMBER_MAX: f64 = 1e15;
+pub(crate) const MAX_NUMBER: f64 = 1e15;
 
 /// Formats a field, with quotes if necessary. Control characters are escaped. An apostrophe in front of `=`,
 /// `+`, `-`, `@` or a tab prevents spreadsheets from running the text as a formula.

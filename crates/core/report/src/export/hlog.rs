@@ -16,7 +16,7 @@ use rumormill_results::{Histogram, Histograms, StageResult};
 use super::error::FileProblem;
 
 /// Maximum length of an encoded histogram, in characters. Longer ones are rejected.
-const ENCODED_MAX: usize = 1 << 20;
+const MAX_ENCODED: usize = 1 << 20;
 
 /// The tag for per-stage convergence latency intervals.
 const STAGE_TAG: &str = "stage-convergence";
@@ -71,7 +71,7 @@ pub(crate) fn read(log: &[u8]) -> Result<Histograms, FileProblem> {
 }
 
 fn decode(deserializer: &mut Deserializer, encoded: &str) -> Option<Histogram> {
-    if encoded.len() > ENCODED_MAX {
+    if encoded.len() > MAX_ENCODED {
         return None;
     }
     let bytes = STANDARD.decode(encoded).ok()?;

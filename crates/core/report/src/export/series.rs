@@ -1,5 +1,5 @@
 //! `series.csv`: the time series of a run, with one line per sample. It has at most
-//! [`SAMPLES_MAX`](rumormill_results::SAMPLES_MAX) lines.
+//! [`MAX_SAMPLES`](rumormill_results::MAX_SAMPLES) lines.
 //!
 //! `time_s` counts from the start of the measured phase and `run_s` from the start of the run, both on the
 //! cluster's clock, while `wall_s` is wall-clock time. Rates are averages since the
@@ -11,14 +11,14 @@ use rumormill_results::{FaultReport, Metric, Run, SampledRate, SeriesInterval, S
 
 use super::{
     FileProblem,
-    csv::{Line, NUMBER_MAX, rows, table},
+    csv::{Line, MAX_NUMBER, rows, table},
 };
 
 const LAG_P99: Metric = metric::LAG.at(Statistic::P99);
 const CONVERGENCE_P99: Metric = metric::CONVERGENCE.at(Statistic::P99);
 
 /// Above this many active faults, a row gives only their count.
-const FAULTS_NAMED_MAX: usize = 8;
+const MAX_NAMED_FAULTS: usize = 8;
 
 pub(crate) fn write(run: &Run) -> Option<String> {
     let series = &run.recording.series;
@@ -72,7 +72,7 @@ fn active_faults(faults: &[FaultReport], time_seconds: f64) -> String {
             named.push(format!("{index} {}", fault.kind));
         }
     }
-    if named.len() > FAULTS_NAMED_MAX { format!("{} faults", named.len()) } else { named.join(", ") }
+    if named.len() > MAX_NAMED_FAULTS { format!("{} faults", named.len()) } else { named.join(", ") }
 }
 
 /// The nonempty fields of a line, by column.
@@ -83,7 +83,7 @@ impl Fields<'_> {
         let column = column.to_string();
         let Some(&text) = self.0.get(column.as_str()) else { return Ok(None) };
         match text.parse::<f64>() {
-            Ok(number) if number.abs() <= NUMBER_MAX => Ok(Some(number)),
+            Ok(number) if number.abs() <= MAX_NUMBER => Ok(Some(number)),
             Ok(_) => Err(FileProblem::OutOfRange { text: text.to_owned(), column }),
             Err(_) => Err(FileProblem::InvalidNumber(text.to_owned())),
         }

@@ -8,7 +8,7 @@ use rumormill_results::{
 use super::{Block, Fact, Table, with_warning_markers, zones};
 
 /// Only this many faults are listed.
-const FAULTS_MAX: usize = 40;
+const MAX_FAULTS: usize = 40;
 
 /// The space for values next to the labels in a terminal, and what one value needs.
 const TERMINAL_COLUMNS: usize = 48;
@@ -65,7 +65,7 @@ fn faults(runs: &[Run]) -> Table {
     let longest = runs.iter().map(|run| &run.details.faults).max_by_key(|all| all.len());
 
     let mut table = Table::new("faults of the first seed", runs.iter().map(|run| &run.labels.variant));
-    for (index, fault) in longest.into_iter().flatten().take(FAULTS_MAX).enumerate() {
+    for (index, fault) in longest.into_iter().flatten().take(MAX_FAULTS).enumerate() {
         let FaultReport { kind, nodes, at_us, until_us, .. } = *fault;
         let noun = if nodes == 1 { "node" } else { "nodes" };
         let until = until_us.map_or_else(String::new, |until| format!(" to {}", offset(until)));

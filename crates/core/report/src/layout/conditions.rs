@@ -9,12 +9,12 @@ use rumormill_results::{
     text::list,
     units,
 };
-use rumormill_scenario::{REAL_FULL_STATE_NODES_MAX, Setting, key, presets};
+use rumormill_scenario::{MAX_REAL_FULL_STATE_NODES, Setting, key, presets};
 
 use super::{Fact, load};
 
 /// Further settings are only counted, since the scenario file lists them all.
-const SETTINGS_MAX: usize = 6;
+const MAX_SETTINGS: usize = 6;
 
 pub(super) fn describe(summary: &Summary) -> Vec<Fact> {
     let clusters = summary.conditions();
@@ -44,7 +44,7 @@ pub(super) fn describe(summary: &Summary) -> Vec<Fact> {
     }
     if summary.is_simulated_by_default {
         let reason = format!(
-            "simulated above {REAL_FULL_STATE_NODES_MAX} nodes, where full is too slow on real ones; \
+            "simulated above {MAX_REAL_FULL_STATE_NODES} nodes, where full is too slow on real ones; \
              pass --on local to run them anyway"
         );
         facts.push(Fact::new("backend", reason));
@@ -334,8 +334,8 @@ fn common_settings<'a>(rows: impl Iterator<Item = &'a Vec<Setting>> + Clone) -> 
     common.retain(|setting| rows.clone().all(|settings| settings.contains(setting)));
 
     let mut common: Vec<_> = common.into_iter().map(String::from).collect();
-    if common.len() > SETTINGS_MAX {
-        let more = common.split_off(SETTINGS_MAX).len();
+    if common.len() > MAX_SETTINGS {
+        let more = common.split_off(MAX_SETTINGS).len();
         common.push(format!("and {more} more"));
     }
     common.join(", ")

@@ -20,7 +20,7 @@ use super::{
 const DEFAULT_NAMES: [&str; 4] = ["compare", "diff", "load", "run"];
 
 /// Further variants are only counted.
-const NAMED_VARIANTS_MAX: usize = 4;
+const MAX_NAMED_VARIANTS: usize = 4;
 
 /// A description such as "Sweep of delta on 100 nodes, by fanout (crash)". `subject` is its first words.
 pub fn title(
@@ -33,7 +33,7 @@ pub fn title(
     let Some(nodes) = cluster_sizes(clusters) else { return format!("{subject} {scenario}") };
     let names = distinct(variants.iter().map(|name| (*name).to_owned()));
     let names =
-        if names.len() > NAMED_VARIANTS_MAX { format!("{} variants", names.len()) } else { list(&names) };
+        if names.len() > MAX_NAMED_VARIANTS { format!("{} variants", names.len()) } else { list(&names) };
     let mut title = format!("{subject} {names} on {nodes} nodes");
 
     let keys: Vec<_> = parameters.iter().map(Parameter::noun).filter(|key| key != "nodes").collect();

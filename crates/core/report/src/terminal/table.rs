@@ -7,7 +7,7 @@ use crate::layout::{Cell, Priority, Table, TableRow, Tone};
 
 const GAP: &str = "  ";
 /// Long labels wrap before any column is dropped, but never below this width.
-const WRAPPED_LABEL_MIN: usize = 26;
+const MIN_WRAPPED_LABEL: usize = 26;
 /// Bars use the space that is left, if that is within these limits.
 const BAR_COLUMNS: [usize; 2] = [4, 12];
 
@@ -18,7 +18,7 @@ pub fn table(table: &Table, line_width: usize) -> String {
 
 /// To make the table fit, this drops constant columns, then the spreads, and then other columns by priority.
 pub(super) fn render(mut table: Table, line_width: usize, palette: Palette) -> String {
-    let needed = |table: &Table| draw(table, WRAPPED_LABEL_MIN, 0, palette).width;
+    let needed = |table: &Table| draw(table, MIN_WRAPPED_LABEL, 0, palette).width;
     let mut constant = Vec::new();
     let mut hidden = Vec::new();
     while needed(&table) > line_width {
@@ -57,7 +57,7 @@ pub(super) fn render(mut table: Table, line_width: usize, palette: Palette) -> S
 
     let room = line_width.saturating_sub(needed(&table));
     let bar_width = if has_bars && room > BAR_COLUMNS[0] { (room - 1).min(BAR_COLUMNS[1]) } else { 0 };
-    let label_room = WRAPPED_LABEL_MIN + if has_bars { 0 } else { room };
+    let label_room = MIN_WRAPPED_LABEL + if has_bars { 0 } else { room };
     let notes = paragraph(line_width, "", &notes.join(" "));
     draw(&table, label_room, bar_width, palette).text + &paint(notes.trim_end(), &palette.plain().dim())
 }
@@ -115,7 +115,7 @@ fn draw(table: &Table, label_room: usize, bar_width: usize, palette: Palette) ->
     let mut text = paint(&lines.join("\n"), &palette.plain().bold());
     for row in &table.rows {
         if row.cells.is_empty() {
-            text += &paragraph(width.max(WRAPPED_LABEL_MIN), "", &row.label);
+            text += &paragraph(width.max(MIN_WRAPPED_LABEL), "", &row.label);
         } else if let Some((line, label)) = bodies.next() {
             text += &format!("{}{}\n", line.trim_end(), if row.is_best { " ←" } else { "" });
             text.extend(label.lines().skip(1).map(|rest| format!("{indent}{GAP}{rest}\n")));

@@ -13,7 +13,7 @@ use rumormill_report::{
     summary_files,
 };
 use rumormill_results::{
-    CensoredHistogram, FaultReport, NodeTraffic, Recording, Report, Run, SAMPLES_MAX, SampledRate,
+    CensoredHistogram, FaultReport, MAX_SAMPLES, NodeTraffic, Recording, Report, Run, SampledRate,
     SeriesInterval, Summary, metric,
 };
 use rumormill_scenario::FaultKind;
@@ -334,7 +334,7 @@ fn the_html_report_is_escaped_and_self_contained_and_embeds_the_summary() {
 #[test]
 fn files_of_a_long_run_have_a_limited_size() {
     let runs = ["one", "two", "three", "four", "five", "six", "seven", "eight", "nine"]
-        .map(|name| recorded(name, SAMPLES_MAX));
+        .map(|name| recorded(name, MAX_SAMPLES));
     let mut files = files_of_summary(&report(&runs));
     files.extend(files_of_run(&runs[0]));
     for (name, max_bytes) in

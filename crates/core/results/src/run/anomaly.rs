@@ -51,7 +51,7 @@ pub enum AnomalyKind {
 
 impl Anomaly {
     /// How many anomalies a result lists before it keeps only the first of each remaining kind.
-    pub const LISTED_MAX: usize = 10;
+    pub const MAX_LISTED: usize = 10;
 }
 
 impl fmt::Display for Anomaly {

@@ -52,14 +52,14 @@ pub struct NodeTraffic {
 /// Changes to the nodes' membership views, in chronological order.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct StatusChanges {
-    /// The first changes, at most [`STATUS_CHANGES_MAX`].
+    /// The first changes, at most [`MAX_STATUS_CHANGES`].
     pub changes: Vec<StatusChange>,
     /// How many further changes were dropped.
     pub omitted: u64,
 }
 
 /// The most status changes that a run records, which take about 4 MB on disk.
-pub const STATUS_CHANGES_MAX: usize = 100_000;
+pub const MAX_STATUS_CHANGES: usize = 100_000;
 
 /// A change in one node's view of a member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -77,7 +77,7 @@ pub struct StatusChange {
 impl StatusChanges {
     /// Adds a change.
     pub fn add(&mut self, change: StatusChange) {
-        if self.changes.len() < STATUS_CHANGES_MAX {
+        if self.changes.len() < MAX_STATUS_CHANGES {
             self.changes.push(change);
         } else {
             self.omitted += 1;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 /// A series is downsampled when it exceeds this many intervals.
-pub const SAMPLES_MAX: usize = 1_024;
+pub const MAX_SAMPLES: usize = 1_024;
 
 /// Consecutive intervals of about one second, or longer if polling many real nodes takes a while.
 ///
@@ -24,8 +24,8 @@ impl TimeSeries {
         let run_seconds = self.seconds() + interval.seconds;
         append(&mut self.intervals, SeriesInterval { run_seconds, ..interval }, self.resolution_seconds);
 
-        if self.intervals.len() > SAMPLES_MAX {
-            self.resolution_seconds = run_seconds / (SAMPLES_MAX / 2) as f64;
+        if self.intervals.len() > MAX_SAMPLES {
+            self.resolution_seconds = run_seconds / (MAX_SAMPLES / 2) as f64;
             self.intervals = downsample(&self.intervals, self.resolution_seconds);
         }
     }
@@ -185,7 +185,7 @@ mod tests {
         }
 
         let intervals = series.intervals();
-        assert!((SAMPLES_MAX / 3..=SAMPLES_MAX).contains(&intervals.len()), "{}", intervals.len());
+        assert!((MAX_SAMPLES / 3..=MAX_SAMPLES).contains(&intervals.len()), "{}", intervals.len());
         assert_eq!((intervals[0].phase.as_str(), intervals[0].time_seconds), ("warm-up", 0.0));
         assert_eq!(series.seconds(), 28_800.0);
 

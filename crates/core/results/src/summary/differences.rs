@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::{Metric, MetricGroup, Run, main_message_types, metric};
 
 /// Percentiles of fewer samples are too noisy to compare.
-const SAMPLES_MIN: u64 = 20;
+const MIN_SAMPLES: u64 = 20;
 
 /// Allowed relative difference of bytes on the wire.
 const WIRE_TOLERANCE: f64 = 0.03;
@@ -126,7 +126,7 @@ fn is_reliable(metric: Metric, variant: &Run) -> bool {
         _ => None,
     };
 
-    samples.is_none_or(|samples| samples >= SAMPLES_MIN)
+    samples.is_none_or(|samples| samples >= MIN_SAMPLES)
         && !variant.metrics.get(metric).is_some_and(|measured| measured.is_lower_bound)
 }
 

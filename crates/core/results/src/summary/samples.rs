@@ -5,10 +5,10 @@ use serde::{Deserialize, Serialize};
 use crate::{Metric, MetricGroup, Run, Statistic, metric};
 
 /// A p99 is unreliable with fewer samples than this, because fewer than ten would exceed it.
-const P99_SAMPLES_MIN: u64 = 1_000;
+const MIN_P99_SAMPLES: u64 = 1_000;
 
 /// The same for a p90. It is more lenient because a run has at most a few dozen crashes.
-const P90_SAMPLES_MIN: u64 = 20;
+const MIN_P90_SAMPLES: u64 = 20;
 
 /// The numbers of independent samples behind a row.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -59,10 +59,10 @@ impl Samples {
     /// The sample count behind a percentile, if it is too small for that percentile to be reliable.
     pub fn too_few_for(&self, metric: Metric) -> Option<u64> {
         let needed = match metric.statistic? {
-            Statistic::P90 => P90_SAMPLES_MIN,
-            Statistic::P95 => 2 * P90_SAMPLES_MIN,
-            Statistic::P99 => P99_SAMPLES_MIN,
-            Statistic::P999 => 10 * P99_SAMPLES_MIN,
+            Statistic::P90 => MIN_P90_SAMPLES,
+            Statistic::P95 => 2 * MIN_P90_SAMPLES,
+            Statistic::P99 => MIN_P99_SAMPLES,
+            Statistic::P999 => 10 * MIN_P99_SAMPLES,
             Statistic::Mean | Statistic::P50 | Statistic::Max => return None,
         };
         let count = match metric.group {

@@ -1,7 +1,7 @@
 //! File names derived from the names of rows.
 
 /// The maximum length of a row's name in a file name.
-const STEM_MAX: usize = 120;
+const MAX_STEM_LENGTH: usize = 120;
 
 /// Converts row names to file name prefixes that are unique even on case-insensitive file systems. They
 /// contain only letters, digits, `-`, `_`, `=` and `.`.
@@ -22,7 +22,7 @@ pub(super) fn stems(names: impl IntoIterator<Item = String>) -> Vec<String> {
 }
 
 fn stem(name: &str) -> String {
-    let name: String = name.chars().take(STEM_MAX).collect();
+    let name: String = name.chars().take(MAX_STEM_LENGTH).collect();
     let stem = name.replace(|c: char| !c.is_ascii_alphanumeric() && !matches!(c, '-' | '_' | '.' | '='), "-");
     let stem = stem.trim_start_matches(['.', '-']).trim_end_matches('.');
     if stem.is_empty() { "variant-".to_owned() } else { stem.to_owned() }
@@ -45,6 +45,6 @@ mod tests {
             assert_eq!(stem(name), expected);
         }
         assert_eq!(stem(&"ä".repeat(500)).len(), "variant-".len());
-        assert_eq!(stem(&"x".repeat(500)).len(), STEM_MAX);
+        assert_eq!(stem(&"x".repeat(500)).len(), MAX_STEM_LENGTH);
     }
 }

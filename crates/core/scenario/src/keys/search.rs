@@ -9,7 +9,7 @@ use crate::{Protocols, ScenarioKey, Shape, paths};
 const SAME_TABLE_BONUS: f64 = 0.25;
 
 /// Minimum similarity for suggesting a key from another table, when the user named a valid table.
-const OTHER_TABLE_SIMILARITY_MIN: f64 = 0.75;
+const MIN_OTHER_TABLE_SIMILARITY: f64 = 0.75;
 
 /// Searches the scenario keys, ranking matches in the path before those in the description.
 ///
@@ -78,7 +78,7 @@ fn nearest(path: &str, protocols: &Protocols) -> String {
 
     let similarity_min = match fixed(table).map(|table| &table.shape) {
         Some(Shape::List(_)) => f64::INFINITY,
-        Some(Shape::Table) => OTHER_TABLE_SIMILARITY_MIN,
+        Some(Shape::Table) => MIN_OTHER_TABLE_SIMILARITY,
         _ => 0.0,
     };
     let lists = FIXED.iter().filter(|key| matches!(key.shape, Shape::List(_)));

@@ -12,7 +12,7 @@ use crate::{
 };
 
 /// The maximum number of values per key.
-const VALUES_MAX: usize = 100;
+const MAX_VALUES: usize = 100;
 
 /// A swept key and its values.
 #[derive(Clone, Debug, PartialEq)]
@@ -32,8 +32,8 @@ impl Axis {
             return conflict("cannot be swept".to_owned(), hint);
         }
 
-        let Some(list) = list.as_array().filter(|list| (1..=VALUES_MAX).contains(&list.len())) else {
-            let expected = format!("a list of 1 to {VALUES_MAX} values, each {}", key.takes);
+        let Some(list) = list.as_array().filter(|list| (1..=MAX_VALUES).contains(&list.len())) else {
+            let expected = format!("a list of 1 to {MAX_VALUES} values, each {}", key.takes);
             return Err(invalid_value(shown, list, expected));
         };
 

@@ -8,17 +8,17 @@ use rumormill_protocol::{Error, NodeId};
 use super::conflict;
 use crate::{
     Case, Fault, FaultKind, FaultSettings, Phases, PlannedFault, RecurrenceTiming, Scenario,
-    limits::FAULTS_MAX, trace,
+    limits::MAX_FAULTS, trace,
 };
 
 /// Limit on rekeyed nodes, because each one changes connectivity across the whole cluster.
-const REKEYED_MAX: usize = 1_000;
+const MAX_REKEYED: usize = 1_000;
 
 /// Limit on the occurrences of one recurring fault, summed over its nodes.
-const PERIODS_MAX: f64 = 1e6;
+const MAX_PERIODS: f64 = 1e6;
 
 /// A fault with more periods counts as one long outage.
-const SEPARATE_OUTAGES_MAX: f64 = 100.0;
+const MAX_SEPARATE_OUTAGES: f64 = 100.0;
 
 /// Checks rules that do not depend on the selected nodes.
 pub(super) fn check(scenario: &Scenario) -> Result<(), Error> {
@@ -108,8 +108,8 @@ fn fault_lead_time(phases: &Phases) -> Result<(), Error> {
 
 /// Checks the number of faults. A fault with `over` counts once for each of its nodes.
 fn check_fault_count(scenario: &Scenario) -> Result<(), Error> {
-    if scenario.faults.len() > FAULTS_MAX {
-        let problem = format!("has {} entries (the maximum is {FAULTS_MAX})", scenario.faults.len());
+    if scenario.faults.len() > MAX_FAULTS {
+        let problem = format!("has {} entries (the maximum is {MAX_FAULTS})", scenario.faults.len());
         return conflict("fault", problem, "combine entries, since one fault can target several nodes");
     }
 
@@ -117,8 +117,8 @@ fn check_fault_count(scenario: &Scenario) -> Result<(), Error> {
     for fault in scenario.faults.iter().filter(|fault| !fault.over.is_zero()) {
         expanded = expanded.saturating_add(fault.nodes.count(scenario.cluster.nodes));
     }
-    if expanded > FAULTS_MAX {
-        let problem = format!("expands to {expanded} single-node faults (the maximum is {FAULTS_MAX})");
+    if expanded > MAX_FAULTS {
+        let problem = format!("expands to {expanded} single-node faults (the maximum is {MAX_FAULTS})");
         let hint = "target fewer nodes, or remove it to affect all of them at once";
         return conflict("fault.over", problem, hint);
     }
@@ -153,8 +153,8 @@ fn check_times(fault: &Fault, phases: &Phases) -> Result<(), Error> {
 
 fn check_key_count(rekey: &Fault, nodes: usize) -> Result<(), Error> {
     let count = rekey.nodes.count(nodes);
-    if count > REKEYED_MAX {
-        let problem = format!("rekeys {count} nodes (the maximum is {REKEYED_MAX})");
+    if count > MAX_REKEYED {
+        let problem = format!("rekeys {count} nodes (the maximum is {MAX_REKEYED})");
         return conflict("fault.nodes", problem, "target fewer nodes");
     }
     Ok(())
@@ -186,7 +186,7 @@ fn outages(fault: &Fault) -> Vec<Range<Duration>> {
         Some(duration)
             if fault.recurs()
                 && timing == RecurrenceTiming::Synchronized
-                && periods <= SEPARATE_OUTAGES_MAX =>
+                && periods <= MAX_SEPARATE_OUTAGES =>
         {
             let starts = (0..periods as u32).map(|period| fault.at + every * period);
             starts.map(|start| start..start + duration).collect()
@@ -237,7 +237,7 @@ fn recurrence(fault: &Fault, nodes: usize) -> Result<(), Error> {
     let times = repeat_for.as_nanos().div_ceil(every.as_nanos()) as f64;
     let periods = times * fault.nodes.count(nodes) as f64;
     // Each restart counts as a fault.
-    let count_max = if fault.restarts() { FAULTS_MAX as f64 } else { PERIODS_MAX };
+    let count_max = if fault.restarts() { MAX_FAULTS as f64 } else { MAX_PERIODS };
     if periods > count_max {
         let repeat_for = format_duration(repeat_for);
         let problem = format!(

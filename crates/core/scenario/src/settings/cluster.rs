@@ -12,13 +12,13 @@ use smart_default::SmartDefault;
 
 use crate::{
     Seeds,
-    limits::{KEYS_PER_NODE_MAX, NODES_MAX, WRITE_BYTES_MAX},
+    limits::{MAX_KEYS_PER_NODE, MAX_NODES, MAX_WRITE_BYTES},
 };
 
 /// 365.25 days.
 const YEAR: u64 = 8_766 * HOUR;
 /// Small enough for every stateful protocol, even after Base64 encoding.
-const CONSTANT_BYTES_MAX: usize = MAX_VALUE_BYTES / 2;
+const MAX_CONSTANT_BYTES: usize = MAX_VALUE_BYTES / 2;
 
 /// `[cluster]`: the nodes and their state.
 #[derive(Clone, Debug, PartialEq, SmartDefault, Serialize, Deserialize, JsonSchema)]
@@ -26,7 +26,7 @@ const CONSTANT_BYTES_MAX: usize = MAX_VALUE_BYTES / 2;
 pub struct ClusterSettings {
     /// Initial cluster size.
     #[default(100)]
-    #[serde(with = "Integer::<2, NODES_MAX>")]
+    #[serde(with = "Integer::<2, MAX_NODES>")]
     pub nodes: usize,
     /// How the cluster is bootstrapped.
     #[default(Boot::Warm)]
@@ -42,7 +42,7 @@ pub struct ClusterSettings {
     pub owners: Owners,
     /// Number of keys that each node owns at startup. A node's writes update these keys.
     #[default(8)]
-    #[serde(with = "Integer::<0, KEYS_PER_NODE_MAX>")]
+    #[serde(with = "Integer::<0, MAX_KEYS_PER_NODE>")]
     pub keys_per_node: usize,
     /// Total size of the values that each node owns, in bytes. Sets `keys_per_node` based on the mean value
     /// size.
@@ -50,10 +50,10 @@ pub struct ClusterSettings {
     pub(crate) state_bytes: Option<usize>,
     /// Size of each initial value, in bytes. Defaults to `workload.write_bytes` if you set that key.
     #[default(128)]
-    #[serde(with = "Integer::<1, WRITE_BYTES_MAX>")]
+    #[serde(with = "Integer::<1, MAX_WRITE_BYTES>")]
     pub value_bytes: usize,
     /// Size of an extra random value per node that never changes, like hash ring tokens, in bytes.
-    #[serde(with = "Integer::<0, CONSTANT_BYTES_MAX>")]
+    #[serde(with = "Integer::<0, MAX_CONSTANT_BYTES>")]
     pub constant_bytes: usize,
     /// How long the workload is assumed to have run before a warm boot. Older clusters have higher
     /// version numbers, and therefore larger digests.

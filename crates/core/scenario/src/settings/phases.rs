@@ -41,8 +41,8 @@ pub struct Phases {
 
 impl Phases {
     /// The longest warm-up, unless the scenario asks for more.
-    pub const AUTO_WARM_UP_MAX: Duration = Duration::from_secs(300);
+    pub const MAX_AUTO_WARM_UP: Duration = Duration::from_secs(300);
 
     /// A shorter cool-down is a deliberate cutoff, so it is never extended.
-    pub const FULL_COOL_DOWN_MIN: Duration = Duration::from_secs(30);
+    pub const MIN_FULL_COOL_DOWN: Duration = Duration::from_secs(30);
 }

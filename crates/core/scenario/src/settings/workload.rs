@@ -12,13 +12,13 @@ use smart_default::SmartDefault;
 
 use crate::{
     Values, Writers,
-    limits::WRITE_BYTES_MAX,
+    limits::MAX_WRITE_BYTES,
     trace::Trace,
     workload::{named::NamedWorkload, rate::WriteRate},
 };
 
 /// The maximum cluster-wide write rate.
-pub const WRITES_PER_SECOND_MAX: f64 = 100_000.0;
+pub const MAX_WRITES_PER_SECOND: f64 = 100_000.0;
 
 /// `[workload]`: writes, proposals, joins and leaves.
 #[derive(Clone, Debug, PartialEq, SmartDefault, Serialize, Deserialize, JsonSchema)]
@@ -47,7 +47,7 @@ pub struct WorkloadSettings {
     pub writes_per_second: f64,
     /// Size of each written value, in bytes. Defaults to `cluster.value_bytes` if you set that key.
     #[default(128)]
-    #[serde(with = "Integer::<1, WRITE_BYTES_MAX>")]
+    #[serde(with = "Integer::<1, MAX_WRITE_BYTES>")]
     pub write_bytes: usize,
     /// Fraction of a key's previous value that a write changes, always in the same place. JSON keeps its
     /// structure and field names. At 100%, each write is an unrelated value.

@@ -7,11 +7,11 @@ use std::collections::BTreeSet;
 const KEY_BYTES: f64 = 200.0;
 
 /// With this many keys per node, replicas that are out of step no longer share one index of the keys.
-const COPIED_KEYS_MIN: usize = 128;
+const MIN_COPIED_KEYS: usize = 128;
 /// Memory per key in each copy of that index.
 const COPIED_KEY_BYTES: f64 = 160.0;
 /// The most copies that writes keep alive, as measured after partitions.
-const WRITE_COPIES_MAX: f64 = 20.0;
+const MAX_WRITE_COPIES: f64 = 20.0;
 
 /// A joining node receives the state from several neighbors at once.
 const TRANSFER_COPIES: f64 = 5.0;
@@ -35,15 +35,15 @@ impl Case {
     }
 
     fn index_copies(&self) -> f64 {
-        if self.cluster.keys_per_node < COPIED_KEYS_MIN {
+        if self.cluster.keys_per_node < MIN_COPIED_KEYS {
             return 0.0;
         }
 
         let writes = self.random_write_count() + self.fixed_writes().count as f64;
         let for_writes = if writes > 0.0 && !self.is_stable() {
-            WRITE_COPIES_MAX
+            MAX_WRITE_COPIES
         } else {
-            (writes / self.owner_count().max(1) as f64).min(WRITE_COPIES_MAX)
+            (writes / self.owner_count().max(1) as f64).min(MAX_WRITE_COPIES)
         };
         let for_joins = match self.empty_starts() {
             0 => 0.0,

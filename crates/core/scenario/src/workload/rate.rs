@@ -9,7 +9,7 @@ use rumormill_protocol::{
 use schemars::Schema;
 use toml::Value;
 
-use crate::{Scenario, WRITES_PER_SECOND_MAX};
+use crate::{MAX_WRITES_PER_SECOND, Scenario};
 
 pub(crate) const KEY: &str = "workload.writes_per_second";
 
@@ -31,7 +31,7 @@ impl WriteRate {
             Value::Float(number) => Self { per_second: *number, is_per_node: false },
             value => Self::parse(value.as_str()?)?,
         };
-        (0.0..=WRITES_PER_SECOND_MAX).contains(&rate.per_second).then_some(rate)
+        (0.0..=MAX_WRITES_PER_SECOND).contains(&rate.per_second).then_some(rate)
     }
 
     /// Parses a number with optional `/DURATION` and `/node` suffixes, in either order.
@@ -82,7 +82,7 @@ impl Scenario {
         let Some(value) = value.filter(|value| is_per_node(value)) else { return Ok(()) };
         let writers = self.workload.writers.count(self.cluster.nodes);
         self.workload.writes_per_second *= writers as f64;
-        if self.workload.writes_per_second <= WRITES_PER_SECOND_MAX {
+        if self.workload.writes_per_second <= MAX_WRITES_PER_SECOND {
             return Ok(());
         }
 
@@ -90,7 +90,7 @@ impl Scenario {
             "is {value}, so {} writers would issue {} writes/s (the maximum is {})",
             format_count(writers as u64),
             format_count(self.workload.writes_per_second.ceil() as u64),
-            format_count(WRITES_PER_SECOND_MAX as u64)
+            format_count(MAX_WRITES_PER_SECOND as u64)
         );
         Err(Error::conflict(KEY, problem, "lower the rate or `workload.writers`"))
     }

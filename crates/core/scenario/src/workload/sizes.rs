@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use toml::{Table, Value};
 
 use super::values;
-use crate::{Case, Scenario, ScenarioBuilder, limits::KEYS_PER_NODE_MAX, paths, trace};
+use crate::{Case, Scenario, ScenarioBuilder, limits::MAX_KEYS_PER_NODE, paths, trace};
 
 pub(crate) const VALUE_BYTES: &str = "cluster.value_bytes";
 pub(crate) const WRITE_BYTES: &str = "workload.write_bytes";
@@ -178,9 +178,9 @@ fn keys(state_bytes: usize, constant_bytes: usize, mean_bytes: f64) -> Result<us
     let keys = (state_bytes.saturating_sub(constant_bytes) as f64 / mean_bytes).round() as usize;
     let size = format!("{} B", format_count(mean_bytes.round() as u64));
 
-    let (problem, hint) = if keys > KEYS_PER_NODE_MAX {
+    let (problem, hint) = if keys > MAX_KEYS_PER_NODE {
         (
-            format!("which requires {keys} values of {size} per node (the maximum is {KEYS_PER_NODE_MAX})"),
+            format!("which requires {keys} values of {size} per node (the maximum is {MAX_KEYS_PER_NODE})"),
             "lower it, or use larger values",
         )
     } else if state_bytes < constant_bytes {

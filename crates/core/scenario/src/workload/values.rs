@@ -10,7 +10,7 @@ use schemars::{Schema, json_schema};
 use serde::{Deserialize, Serialize};
 use toml::Value;
 
-use crate::{ScenarioBuilder, limits::WRITE_BYTES_MAX};
+use crate::{ScenarioBuilder, limits::MAX_WRITE_BYTES};
 
 pub(crate) const KEY: &str = "workload.values";
 
@@ -99,13 +99,13 @@ impl Syntax for Values {
 
 impl ValueFile {
     /// The maximum total size of a file or directory: 128 MiB.
-    pub const BYTES_MAX: usize = 128 << 20;
+    pub const MAX_BYTES: usize = 128 << 20;
 
     /// The maximum number of values.
-    pub const COUNT_MAX: usize = 5_000_000;
+    pub const MAX_COUNT: usize = 5_000_000;
 
     /// The maximum size of one value: 10 MiB.
-    pub const VALUE_BYTES_MAX: usize = WRITE_BYTES_MAX;
+    pub const MAX_VALUE_BYTES: usize = MAX_WRITE_BYTES;
 
     /// Wraps loaded values and their hex-encoded hash. Returns `None` if the hash is malformed, the list or
     /// any value is empty, or a limit is exceeded.
@@ -138,9 +138,9 @@ impl ValueFile {
 
     fn is_valid(&self) -> bool {
         is_sha256(&self.sha256)
-            && (1..=Self::COUNT_MAX).contains(&self.count)
-            && (self.count..=Self::BYTES_MAX).contains(&self.bytes)
-            && (1..=Self::VALUE_BYTES_MAX).contains(&self.longest_bytes)
+            && (1..=Self::MAX_COUNT).contains(&self.count)
+            && (self.count..=Self::MAX_BYTES).contains(&self.bytes)
+            && (1..=Self::MAX_VALUE_BYTES).contains(&self.longest_bytes)
     }
 }
 

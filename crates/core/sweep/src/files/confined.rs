@@ -5,7 +5,7 @@ use std::{
     path::{Component, Path, PathBuf},
 };
 
-const FILE_BYTES_MAX: u64 = 256 << 20;
+const MAX_FILE_BYTES: u64 = 256 << 20;
 
 /// Joins `name` to `directory`. The path need not exist, and `directory` itself may be a symlink because the
 /// user chose it.
@@ -30,7 +30,7 @@ pub fn safe_join(directory: &Path, name: impl AsRef<Path>) -> io::Result<PathBuf
 /// If it is unreadable, too large, a link, a pipe or a device.
 pub fn read_file(path: &Path) -> io::Result<Vec<u8>> {
     reject_link(path)?;
-    if fs::metadata(path)?.len() > FILE_BYTES_MAX {
+    if fs::metadata(path)?.len() > MAX_FILE_BYTES {
         return Err(io::Error::other("the file is too large"));
     }
     fs::read(path)

@@ -30,11 +30,11 @@ pub enum OverwritePolicy {
 }
 
 /// Bounds the numeric suffix for runs of one scenario that start in the same second.
-const SAME_SECOND_MAX: u32 = 100;
+const MAX_RUNS_IN_SAME_SECOND: u32 = 100;
 
 /// Maximum number of attempts to lock a directory. An attempt fails if another run removes the directory at
 /// the same moment.
-const ATTEMPTS_MAX: u32 = 10;
+const MAX_ATTEMPTS: u32 = 10;
 
 /// Prefix of the subdirectories that hold a new result until it can replace the old one.
 const UNFINISHED: &str = "unfinished-";
@@ -84,7 +84,7 @@ impl RunDirectory {
         let rejected = |error| user_path_error(&format!("cannot use `--out {shown}`"), &error);
 
         let mut lock = Self::lock(path);
-        for _ in 1..ATTEMPTS_MAX {
+        for _ in 1..MAX_ATTEMPTS {
             if lock.as_ref().is_err_and(|error| error.kind() == ErrorKind::NotFound) {
                 lock = Self::lock(path);
             }
@@ -125,7 +125,7 @@ impl RunDirectory {
         fs::create_dir_all(runs).map_err(|error| creation_error(runs, &error))?;
 
         let mut path = runs.join(format!("{time}-{scenario}"));
-        for suffix in 2..SAME_SECOND_MAX {
+        for suffix in 2..MAX_RUNS_IN_SAME_SECOND {
             match fs::create_dir(&path) {
                 Ok(()) => break,
                 Err(error) if error.kind() == ErrorKind::AlreadyExists => {

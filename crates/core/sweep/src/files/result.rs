@@ -54,13 +54,13 @@ pub fn load_recording(run: &mut Run, directory: &Path) -> Result<(), SavedFileEr
 }
 
 /// The largest float that a result may contain. No real metric comes close.
-const FLOAT_MAX: f64 = 1e18;
+const MAX_FLOAT: f64 = 1e18;
 
-/// The first number beyond [`FLOAT_MAX`], with its path.
+/// The first number beyond [`MAX_FLOAT`], with its path.
 fn huge_number(json: &Value, path: &str) -> Option<(String, f64)> {
     match json {
         Value::Number(number) => {
-            let value = number.as_f64().filter(|value| number.is_f64() && value.abs() > FLOAT_MAX)?;
+            let value = number.as_f64().filter(|value| number.is_f64() && value.abs() > MAX_FLOAT)?;
             Some((path.trim_start_matches('.').to_owned(), value))
         }
         Value::Array(all) => {

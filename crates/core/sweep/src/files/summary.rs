@@ -12,7 +12,7 @@ use serde::Deserialize;
 use super::result::check_version;
 
 /// A sweep has at most 10,000 combinations of a point and a seed, each with a few variants.
-const RUNS_MAX: usize = 160_000;
+const MAX_RUNS: usize = 160_000;
 
 /// The part of a summary that every version shares.
 #[derive(Deserialize)]
@@ -39,9 +39,9 @@ pub fn read(directory: &Path) -> Result<Option<Summary>, Error> {
     if summary.kind == SummaryKind::Runs && summary.scenario == "diff" && has_baseline {
         return Err(Error::input("summary.json holds a diff, but its `kind` doesn't say so"));
     }
-    if summary.runs.len() > RUNS_MAX {
+    if summary.runs.len() > MAX_RUNS {
         return Err(Error::input(format!(
-            "summary.json has {} runs, over the limit of {RUNS_MAX}",
+            "summary.json has {} runs, over the limit of {MAX_RUNS}",
             summary.runs.len()
         )));
     }

@@ -11,7 +11,7 @@ use rumormill_results::Summary;
 
 use super::result::{RESULT, SCENARIO};
 
-const FILE_BYTES_MAX: u64 = 1 << 20;
+const MAX_FILE_BYTES: u64 = 1 << 20;
 
 /// Reads a scenario or a configuration file.
 ///
@@ -19,10 +19,10 @@ const FILE_BYTES_MAX: u64 = 1 << 20;
 /// If the file is unreadable, or longer than 1 MiB.
 pub fn read_text(path: &Path) -> Result<String, Error> {
     let mut text = String::new();
-    let read = File::open(path).and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_string(&mut text));
+    let read = File::open(path).and_then(|file| file.take(MAX_FILE_BYTES + 1).read_to_string(&mut text));
     read.map_err(unreadable)?;
-    if text.len() as u64 > FILE_BYTES_MAX {
-        return Err(Error::input(format!("the file is larger than {FILE_BYTES_MAX} bytes")));
+    if text.len() as u64 > MAX_FILE_BYTES {
+        return Err(Error::input(format!("the file is larger than {MAX_FILE_BYTES} bytes")));
     }
     Ok(text)
 }

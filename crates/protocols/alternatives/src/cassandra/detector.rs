@@ -5,7 +5,7 @@ use std::f64::consts::LOG10_E;
 use rumormill_protocol::{Event, NodeId, Time};
 
 use super::{
-    Cassandra, GOSSIP_INTERVAL, ROUND_TIME_MAX,
+    Cassandra, GOSSIP_INTERVAL, MAX_ROUND_TIME,
     arrivals::{ArrivalWindow, Sampling},
     member::Liveness,
     message::{REQUEST_TIMEOUT, Verb},
@@ -26,7 +26,7 @@ impl Cassandra {
         let seed_fraction = (self.seeds.len() as f64 / (nodes.max(2) - 1) as f64).min(1.0);
         let gossip = HeartbeatIntervalModel {
             nodes,
-            period: GOSSIP_INTERVAL + ROUND_TIME_MAX / 2,
+            period: GOSSIP_INTERVAL + MAX_ROUND_TIME / 2,
             fanout: 1.0 + (1.0 - seed_fraction) * seed_fraction,
         };
 

@@ -15,7 +15,7 @@ const REDIAL_AFTER: Duration = Duration::from_secs(3);
 
 /// Messages to queue per pending connection before dropping the oldest. Cassandra allows 4 MiB, which
 /// is too much for a whole simulated cluster.
-const WAITING_MAX: usize = 8;
+const MAX_WAITING: usize = 8;
 
 /// A node's connections and output queue.
 #[derive(Debug)]
@@ -55,7 +55,7 @@ impl ConnectionPool {
             self.out.pin(to);
             Dial { retry_at: now + REDIAL_AFTER, waiting: VecDeque::new() }
         });
-        if dial.waiting.len() == WAITING_MAX {
+        if dial.waiting.len() == MAX_WAITING {
             dial.waiting.pop_front();
         }
         dial.waiting.push_back((now + verb.timeout(), verb));

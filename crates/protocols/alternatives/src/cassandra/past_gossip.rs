@@ -6,7 +6,7 @@ use rand::{RngExt, seq::SliceRandom};
 use rumormill_protocol::{mix, seeded_rng};
 
 /// Beyond this cluster size, the mean interval changes by less than 1%.
-const NODES_MAX: usize = 64;
+const MAX_NODES: usize = 64;
 /// Total rounds across all nodes. This gives a sampling error of about 2%, like a real node's window.
 const NODE_ROUNDS: usize = 10_000;
 /// Initial rounds to discard while the first heartbeat spreads.
@@ -46,7 +46,7 @@ struct Heartbeats {
 impl HeartbeatIntervalModel {
     /// The mean of the intervals up to `max_interval`, or one period if there are none.
     pub(super) fn mean_interval(&self, max_interval: Duration, seed: u64) -> Duration {
-        let nodes = self.nodes.clamp(2, NODES_MAX);
+        let nodes = self.nodes.clamp(2, MAX_NODES);
         // Use a separate stream so that the node's own RNG is unaffected.
         let mut random = seeded_rng(mix(seed));
         let interval_max = max_interval.div_duration_f64(self.period);

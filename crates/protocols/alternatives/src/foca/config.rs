@@ -14,7 +14,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use smart_default::SmartDefault;
 
-use super::{KEY_BYTES, PACKET_BYTES, WRITE_BYTES_MAX};
+use super::{KEY_BYTES, MAX_WRITE_BYTES, PACKET_BYTES};
 use crate::timing::BaselineTiming;
 
 /// foca settings, named after its `Config` and defaulting to `Config::new_lan`. The two values that
@@ -132,7 +132,7 @@ impl Settings for FocaSettings {
                 self.probe_period.mul_f64(self.suspicion_mult),
             )),
             writes_are_events: true,
-            write_bytes_max: Some(WRITE_BYTES_MAX - KEY_BYTES),
+            write_bytes_max: Some(MAX_WRITE_BYTES - KEY_BYTES),
             may_lose_writes: true,
             ..Subject::default()
         }

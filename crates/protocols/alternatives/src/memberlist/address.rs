@@ -17,7 +17,7 @@ const PORT: u16 = 7_946;
 pub(super) struct Address(u32);
 
 const ID_BITS: u32 = MAX_MEMBERS.ilog2();
-const ID_MAX: u32 = (1 << ID_BITS) - 1;
+const MAX_ID: u32 = (1 << ID_BITS) - 1;
 
 impl Address {
     /// The address of a member that has never moved.
@@ -27,11 +27,11 @@ impl Address {
 
     pub(super) const fn with_port(id: NodeId, port: u16) -> Self {
         let moves = port.saturating_sub(PORT) as u32;
-        Self((id.0 & ID_MAX) | (moves << ID_BITS))
+        Self((id.0 & MAX_ID) | (moves << ID_BITS))
     }
 
     pub(super) const fn id(self) -> NodeId {
-        NodeId(self.0 & ID_MAX)
+        NodeId(self.0 & MAX_ID)
     }
 
     pub(super) fn ip(self, ipv6: bool) -> IpAddr {

@@ -236,7 +236,7 @@ impl Settings for MemberlistSettings {
 
     fn subject(&self) -> Subject {
         let (write_bytes_max, write_limit_reason) = if self.serf {
-            (serf::WRITE_BYTES_MAX, " in a 512-byte user event")
+            (serf::MAX_WRITE_BYTES, " in a 512-byte user event")
         } else {
             (user_message::write_bytes_max(self), " in a 1400-byte UDP packet")
         };

@@ -71,7 +71,7 @@ const NOMAD_TAGS: [&[u8]; 11] = [
 ];
 
 /// The highest generation that fits into the tag.
-pub(super) const GENERATION_MAX: u32 = 9;
+pub(super) const MAX_GENERATION: u32 = 9;
 
 pub(super) fn put_ip(out: &mut impl Sink, address: Address, encoding: Encoding) {
     match address.ip(encoding.ipv6) {
@@ -121,7 +121,7 @@ pub(super) fn put_tags(out: &mut impl Sink, id: NodeId, generation: u32, encodin
 }
 
 fn put_tag_map(out: &mut impl Sink, id: NodeId, generation: u32, encoding: Encoding) {
-    let generation = generation.min(GENERATION_MAX) as u8;
+    let generation = generation.min(MAX_GENERATION) as u8;
     let own: &[&[u8]] = match encoding.tags {
         Tags::None => &[],
         Tags::Consul => &CONSUL_TAGS,

@@ -8,15 +8,15 @@ use weezl::{BitOrder, decode::Decoder};
 const LITERAL_BITS: u8 = 8;
 const CLEAR: u32 = 1 << LITERAL_BITS;
 const END: u32 = CLEAR + 1;
-const WIDTH_MIN: u32 = LITERAL_BITS as u32 + 1;
-const WIDTH_MAX: u32 = 12;
-const CODE_MAX: u32 = (1 << WIDTH_MAX) - 1;
+const MIN_WIDTH: u32 = LITERAL_BITS as u32 + 1;
+const MAX_WIDTH: u32 = 12;
+const MAX_CODE: u32 = (1 << MAX_WIDTH) - 1;
 
 /// Keeps the hash table's load factor at or below one half.
-const TABLE_MAX: usize = 2 << WIDTH_MAX;
+const MAX_TABLE_SLOTS: usize = 2 << MAX_WIDTH;
 /// 2³² divided by the golden ratio (Knuth, The Art of Computer Programming, volume 3, section 6.4).
 const HASH_FACTOR: u32 = 0x9e37_79b1;
-const HASH_SHIFT: u32 = 32 - TABLE_MAX.ilog2();
+const HASH_SHIFT: u32 = 32 - MAX_TABLE_SLOTS.ilog2();
 
 pub(super) fn compress(plain: &[u8]) -> Vec<u8> {
     let mut out = Vec::new();
@@ -47,13 +47,13 @@ pub(super) fn compressed_bytes(plain: &[u8]) -> usize {
 
 /// Passes all codes to `put`, each with its width in bits.
 fn encode(plain: &[u8], mut put: impl FnMut(u32, u32)) {
-    put(CLEAR, WIDTH_MIN);
-    let Some(&first) = plain.first() else { return put(END, WIDTH_MIN) };
+    put(CLEAR, MIN_WIDTH);
+    let Some(&first) = plain.first() else { return put(END, MIN_WIDTH) };
 
     // A linear-probing hash table. Each entry packs a prefix code, the next byte and the code for both,
     // with 0 meaning empty.
-    let mut table = vec![0_u32; (2 * plain.len()).next_power_of_two().min(TABLE_MAX)];
-    let mut width = WIDTH_MIN;
+    let mut table = vec![0_u32; (2 * plain.len()).next_power_of_two().min(MAX_TABLE_SLOTS)];
+    let mut width = MIN_WIDTH;
     let mut newest_code = END;
     // The code for the longest match so far, which hasn't been emitted yet.
     let mut prefix = u32::from(first);
@@ -64,12 +64,12 @@ fn encode(plain: &[u8], mut put: impl FnMut(u32, u32)) {
         let byte = plain.get(position).map(|byte| u32::from(*byte));
         let pair = (prefix << LITERAL_BITS) | byte.unwrap_or_default();
         let mut slot = (pair.wrapping_mul(HASH_FACTOR) as usize >> HASH_SHIFT) & (table.len() - 1);
-        while table[slot] != 0 && (table[slot] >> WIDTH_MAX) != pair {
+        while table[slot] != 0 && (table[slot] >> MAX_WIDTH) != pair {
             slot = (slot + 1) & (table.len() - 1);
         }
 
         if byte.is_some() && table[slot] != 0 {
-            prefix = table[slot] & CODE_MAX;
+            prefix = table[slot] & MAX_CODE;
             continue;
         }
 
@@ -78,11 +78,11 @@ fn encode(plain: &[u8], mut put: impl FnMut(u32, u32)) {
         if newest_code == 1 << width {
             width += 1;
         }
-        table[slot] = (pair << WIDTH_MAX) | newest_code;
+        table[slot] = (pair << MAX_WIDTH) | newest_code;
 
-        if newest_code == CODE_MAX {
+        if newest_code == MAX_CODE {
             put(CLEAR, width);
-            width = WIDTH_MIN;
+            width = MIN_WIDTH;
             newest_code = END;
             table.fill(0);
         }

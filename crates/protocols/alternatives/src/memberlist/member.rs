@@ -2,10 +2,10 @@
 
 use rumormill_protocol::Status;
 
-use super::identity::GENERATION_MAX;
+use super::identity::MAX_GENERATION;
 
 /// The highest incarnation that fits into [`Member`]. A member reaches it after 16 million refutations.
-pub(super) const INCARNATION_MAX: u32 = (1 << 24) - 1;
+pub(super) const MAX_INCARNATION: u32 = (1 << 24) - 1;
 
 /// The state of a member in memberlist and Serf.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -47,13 +47,13 @@ const LEAVES: u32 = 1 << 3;
 const GENERATION_SHIFT: u32 = 4;
 const GENERATION_MASK: u32 = 0xf << GENERATION_SHIFT;
 const INCARNATION_SHIFT: u32 = 8;
-const INCARNATION_MASK: u32 = INCARNATION_MAX << INCARNATION_SHIFT;
+const INCARNATION_MASK: u32 = MAX_INCARNATION << INCARNATION_SHIFT;
 
 impl Member {
-    /// Saturates at [`INCARNATION_MAX`] and [`GENERATION_MAX`].
+    /// Saturates at [`MAX_INCARNATION`] and [`MAX_GENERATION`].
     pub(super) const fn new(state: State, incarnation: u32, generation: u32, time: u32) -> Self {
-        let incarnation = if incarnation > INCARNATION_MAX { INCARNATION_MAX } else { incarnation };
-        let generation = if generation > GENERATION_MAX { GENERATION_MAX } else { generation };
+        let incarnation = if incarnation > MAX_INCARNATION { MAX_INCARNATION } else { incarnation };
+        let generation = if generation > MAX_GENERATION { MAX_GENERATION } else { generation };
         Self {
             bits: (incarnation << INCARNATION_SHIFT) | (generation << GENERATION_SHIFT) | state as u32,
             time,
@@ -141,10 +141,10 @@ mod tests {
         for state in all {
             let member = Member::new(State::Alive, 77, 3, 5).with_leaving(true).with_state(state);
             assert_eq!((member.state(), member.incarnation(), member.generation()), (state, 77, 3));
-            let later = member.with_incarnation(INCARNATION_MAX).with_generation(4);
+            let later = member.with_incarnation(MAX_INCARNATION).with_generation(4);
             assert_eq!(
                 (later.incarnation(), later.generation(), later.is_leaving()),
-                (INCARNATION_MAX, 4, true)
+                (MAX_INCARNATION, 4, true)
             );
             assert_eq!(
                 (later.state(), later.time, later.with_leaving(false).is_leaving()),
@@ -153,6 +153,6 @@ mod tests {
         }
 
         assert_eq!(size_of::<Member>(), 8);
-        assert_eq!(Member::new(State::Dead, u32::MAX, 99, 0).incarnation(), INCARNATION_MAX);
+        assert_eq!(Member::new(State::Dead, u32::MAX, 99, 0).incarnation(), MAX_INCARNATION);
     }
 }

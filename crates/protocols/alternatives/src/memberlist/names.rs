@@ -183,14 +183,14 @@ impl Syntax for Pattern {
 
 /// Interns a string by leaking it. Returns `None` once the pool is full.
 fn intern(text: &str) -> Option<&'static str> {
-    const TEXTS_MAX: usize = 1 << 16;
+    const MAX_TEXTS: usize = 1 << 16;
     static TEXTS: Mutex<BTreeSet<&str>> = Mutex::new(BTreeSet::new());
 
     let mut texts = TEXTS.lock().expect("no thread panics with this lock");
     if let Some(known) = texts.get(text) {
         return Some(known);
     }
-    if texts.len() >= TEXTS_MAX {
+    if texts.len() >= MAX_TEXTS {
         return None;
     }
 

@@ -13,7 +13,7 @@ use super::{
 };
 
 /// Maximum number of concurrent pings on behalf of other nodes. Further requests are ignored.
-const RELAYS_MAX: usize = 4_096;
+const MAX_RELAYS: usize = 4_096;
 
 /// The state of our own probe, of which only one runs at a time, and of the pings we relay for others.
 #[derive(Debug, Default)]
@@ -261,7 +261,7 @@ impl Memberlist {
     }
 
     pub(super) fn relay_ping(&mut self, now: Time, origin_sequence: u32, target: Address, origin: Address) {
-        if self.prober.relays.len() >= RELAYS_MAX || target.id() == self.start.me {
+        if self.prober.relays.len() >= MAX_RELAYS || target.id() == self.start.me {
             return;
         }
         let sequence = self.prober.next_sequence();

@@ -23,8 +23,8 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(30);
 
 /// Bounds on how long a peer stays in `Exchanges::responded`, which is otherwise half the push/pull
 /// interval.
-const RESPONSE_WINDOW_MIN: Duration = Duration::from_secs(1);
-const RESPONSE_WINDOW_MAX: Duration = Duration::from_secs(10);
+const MIN_RESPONSE_WINDOW: Duration = Duration::from_secs(1);
+const MAX_RESPONSE_WINDOW: Duration = Duration::from_secs(10);
 
 /// Push/pull timers and outstanding exchanges.
 #[derive(Debug, Default)]
@@ -226,7 +226,7 @@ impl Memberlist {
     pub(super) fn handle_push_pull(&mut self, now: Time, from: NodeId, state: &PushPull) {
         let purpose = self.exchanges.open.remove(&from);
         let interval = self.config.scaled_push_pull_interval(self.table.unreaped_count());
-        let response_window = (interval / 2).clamp(RESPONSE_WINDOW_MIN, RESPONSE_WINDOW_MAX);
+        let response_window = (interval / 2).clamp(MIN_RESPONSE_WINDOW, MAX_RESPONSE_WINDOW);
         let responded = &mut self.exchanges.responded;
         responded.retain(|_, (at, _)| now.since(*at) < response_window);
 

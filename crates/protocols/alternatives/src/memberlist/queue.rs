@@ -7,7 +7,7 @@ use rumormill_protocol::NodeId;
 use super::message::MemberlistMessage;
 
 /// Hard cap on queued writes and intents. Membership updates are already limited to one per member.
-const QUEUE_MAX: usize = 65_536;
+const MAX_QUEUE: usize = 65_536;
 
 /// Messages awaiting gossip, each sent a limited number of times. The least-transmitted go first, with
 /// ties going to longer and then newer messages.
@@ -60,7 +60,7 @@ impl Queue {
 
     /// Queues a message of `bytes` bytes, replacing any earlier one with the same `subject`.
     pub(super) fn push(&mut self, subject: Option<NodeId>, message: MemberlistMessage, bytes: usize) {
-        if self.waiting.len() >= QUEUE_MAX && subject.is_none() {
+        if self.waiting.len() >= MAX_QUEUE && subject.is_none() {
             self.waiting.pop_last();
         }
         self.serial = self.serial.wrapping_add(1);

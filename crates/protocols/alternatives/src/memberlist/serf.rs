@@ -14,11 +14,11 @@ use super::{
 };
 
 /// Size limit for an event's name and payload, and also for its encoded message (`UserEventSizeLimit`).
-const EVENT_BYTES_MAX: usize = 512;
+const MAX_EVENT_BYTES: usize = 512;
 /// Maximum value size, leaving space for the event's name, Lamport time and field names.
-pub(super) const WRITE_BYTES_MAX: usize = 440;
+pub(super) const MAX_WRITE_BYTES: usize = 440;
 /// Maximum number of intents to buffer for unknown members.
-const INTENTS_MAX: usize = 4_096;
+const MAX_INTENTS: usize = 4_096;
 
 #[derive(Debug)]
 pub(super) struct Serf {
@@ -93,7 +93,7 @@ impl Serf {
     /// Buffers an intent for an unknown member. Returns whether it is new.
     fn buffer_intent(&mut self, node: NodeId, time: u64, leaves: bool) -> bool {
         let is_new = self.early.get(&node).is_none_or(|(known, _)| time > *known);
-        if is_new && (self.early.len() < INTENTS_MAX || self.early.contains_key(&node)) {
+        if is_new && (self.early.len() < MAX_INTENTS || self.early.contains_key(&node)) {
             self.early.insert(node, (time, leaves));
         }
         is_new
@@ -127,7 +127,7 @@ impl Memberlist {
         let message = MemberlistMessage::Event(Arc::clone(&event));
         // Serf's limit does not include memberlist's type byte.
         let bytes = message.length(self.encoding());
-        let fits = event.content_bytes() <= EVENT_BYTES_MAX && bytes - 1 <= EVENT_BYTES_MAX;
+        let fits = event.content_bytes() <= MAX_EVENT_BYTES && bytes - 1 <= MAX_EVENT_BYTES;
         if fits {
             self.serf.insert_event(&event);
             self.serf.events.push(None, message, bytes);
@@ -211,10 +211,10 @@ mod tests {
     fn the_longest_write_fits_into_an_event_with_the_longest_name() {
         let writer = NodeId(MAX_MEMBERS as u32 - 1);
         let dot = Dot { writer, counter: generation_base_counter(9) + 100_000 };
-        let event = UserEvent::new(u64::MAX, dot, "~h65535", vec![7; WRITE_BYTES_MAX].into());
+        let event = UserEvent::new(u64::MAX, dot, "~h65535", vec![7; MAX_WRITE_BYTES].into());
         let bytes =
             MemberlistMessage::Event(Arc::new(event)).length(Encoding { ipv6: true, ..Encoding::PLAIN }) - 1;
-        assert!(bytes <= EVENT_BYTES_MAX, "{bytes}");
-        assert!(bytes + 20 > EVENT_BYTES_MAX, "{bytes}");
+        assert!(bytes <= MAX_EVENT_BYTES, "{bytes}");
+        assert!(bytes + 20 > MAX_EVENT_BYTES, "{bytes}");
     }
 }

@@ -30,7 +30,7 @@ pub(super) const fn min_estimated_members(tags: Tags) -> usize {
 }
 
 /// The ratio barely changes beyond this size, because LZW resets its dictionary about every 20 kB.
-const TYPICAL_MEMBERS_MAX: usize = 2_048;
+const MAX_TYPICAL_MEMBERS: usize = 2_048;
 
 /// Estimates the compressed size of a state that has `plain_bytes` before compression, and at least
 /// [`min_estimated_members`] members.
@@ -64,7 +64,7 @@ fn gain(members: usize, encoding: Encoding) -> f64 {
         let mut table = MemberlistTable::default();
         table.load(members, &mut seeded_rng(0));
         let list = table.list();
-        let all = &list[..members.min(TYPICAL_MEMBERS_MAX)];
+        let all = &list[..members.min(MAX_TYPICAL_MEMBERS)];
 
         // Average over several samples, because member order affects the ratio.
         let samples = all.chunks_exact(sample_members(encoding.tags));

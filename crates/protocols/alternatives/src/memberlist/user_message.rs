@@ -19,8 +19,8 @@ use super::{
 use crate::{member_table::MAX_MEMBERS, writer_version::SeenCounters};
 
 /// Limits on the writes in a push/pull. The oldest are dropped first.
-const RECENT_MAX: usize = 4_096;
-const RECENT_BYTES_MAX: usize = 16 << 20;
+const MAX_RECENT: usize = 4_096;
+const MAX_RECENT_BYTES: usize = 16 << 20;
 
 /// Protobuf tags for the length-delimited fields of Alertmanager's `Part`.
 const KEY: u8 = (1 << 3) | 2;
@@ -29,7 +29,7 @@ const DATA: u8 = (2 << 3) | 2;
 const PART: u8 = (1 << 3) | 2;
 
 /// The longest key: a 7-digit writer, an 11-digit counter, 7 characters such as `~h65535`, and two dots.
-const KEY_BYTES_MAX: usize = 27;
+const MAX_KEY_BYTES: usize = 27;
 
 /// The first byte of every message, which distinguishes it from Serf's.
 pub(super) const FIRST_BYTE: u8 = KEY;
@@ -90,7 +90,7 @@ pub(super) fn read_state(mut reader: Reader<'_>) -> Result<Vec<Arc<UserMessage>>
 /// Maximum value size. The rest of the packet holds the message type (1 byte), two field tags (2), the
 /// key length (1), the key and the value length (2).
 pub(super) const fn write_bytes_max(config: &MemberlistSettings) -> usize {
-    message_bytes_max(config) - (1 + 2 + 1 + KEY_BYTES_MAX + 2)
+    message_bytes_max(config) - (1 + 2 + 1 + MAX_KEY_BYTES + 2)
 }
 
 /// A node's store of writes.
@@ -118,7 +118,7 @@ impl UserMessages {
         if is_new {
             self.recent_bytes += message.data.len();
             self.recent.push_back(Arc::clone(message));
-            while self.recent.len() > RECENT_MAX || self.recent_bytes > RECENT_BYTES_MAX {
+            while self.recent.len() > MAX_RECENT || self.recent_bytes > MAX_RECENT_BYTES {
                 self.recent_bytes -= self.recent.pop_front().map_or(0, |oldest| oldest.data.len());
             }
         }

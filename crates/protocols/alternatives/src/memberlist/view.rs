@@ -2,7 +2,7 @@
 
 use rumormill_protocol::{Counter, NodeId, QueueStats, Status, View};
 
-use super::{Memberlist, identity::GENERATION_MAX};
+use super::{Memberlist, identity::MAX_GENERATION};
 
 impl View for Memberlist {
     fn status(&self, node: NodeId) -> Status {
@@ -12,7 +12,7 @@ impl View for Memberlist {
     /// The generation tag saturates, so its maximum stands for any later generation.
     fn generation_of(&self, node: NodeId) -> u32 {
         match self.member(node).generation() {
-            GENERATION_MAX => u32::MAX,
+            MAX_GENERATION => u32::MAX,
             generation => generation,
         }
     }

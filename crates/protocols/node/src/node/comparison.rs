@@ -28,7 +28,7 @@ const STATE_INTERVAL: Duration = Duration::from_secs(30);
 /// exponentially while in-flight writes keep the states from matching.
 const STATE_INTERVAL_STICKY: Duration = Duration::from_secs(5);
 /// Maximum backoff exponent for [`STATE_INTERVAL_STICKY`].
-const DOUBLINGS_MAX: u32 = 4;
+const MAX_DOUBLINGS: u32 = 4;
 
 impl Node {
     /// Compares a peer's checksum with ours, and starts a Hello exchange if a mismatch persists.
@@ -111,7 +111,7 @@ impl Context {
 /// How long our state may go without matching any peer's before we force a repair.
 fn state_interval(cx: &Context) -> Duration {
     match cx.config.peers {
-        Peers::Sticky => STATE_INTERVAL_STICKY * (1 << cx.state_divergence.requests.min(DOUBLINGS_MAX)),
+        Peers::Sticky => STATE_INTERVAL_STICKY * (1 << cx.state_divergence.requests.min(MAX_DOUBLINGS)),
         Peers::Uniform => STATE_INTERVAL.max(4 * quiet_period(cx)),
     }
 }

@@ -35,10 +35,10 @@ use crate::{
 };
 
 /// Maximum jump beyond the highest known term, so that a forged message can't exhaust the term numbers.
-const TERM_STEP_MAX: u64 = 1 << 32;
+const MAX_TERM_STEP: u64 = 1 << 32;
 
 /// Maximum backoff exponent between attempts.
-const DOUBLINGS_MAX: u32 = 2;
+const MAX_DOUBLINGS: u32 = 2;
 
 /// Expected number of dead members contacted per pre-vote, across the whole cluster.
 const DEAD_MEMBERS_PER_PRE_VOTE: f64 = 8.0;
@@ -242,7 +242,7 @@ impl ElectionState {
     fn wait_for_turn(&mut self, cx: &mut Context) {
         let mut wait = self.turn_interval() * (self.position(cx) + 1);
         if self.failures > 0 {
-            let doublings = self.failures.min(DOUBLINGS_MAX);
+            let doublings = self.failures.min(MAX_DOUBLINGS);
             wait += self
                 .turn_interval()
                 .mul_f64(cx.random[Subsystem::Quorum].random_range(0.0..f64::from(1u32 << doublings)));
@@ -337,10 +337,10 @@ impl ElectionState {
 
         let ElectionMessage { candidacy, content } = election;
         match content {
-            ElectionBody::Wave { .. } if candidacy.term > self.seen_term.saturating_add(TERM_STEP_MAX) => {}
+            ElectionBody::Wave { .. } if candidacy.term > self.seen_term.saturating_add(MAX_TERM_STEP) => {}
             ElectionBody::Wave { .. }
                 if candidacy.is_pre_vote()
-                    && candidacy.epoch > self.last_pre_vote().saturating_add(TERM_STEP_MAX) => {}
+                    && candidacy.epoch > self.last_pre_vote().saturating_add(MAX_TERM_STEP) => {}
             ElectionBody::Wave { electorate } => {
                 let duplicate = match &mut self.wave {
                     Some((current, echo)) if *current == candidacy => Some(echo.record_duplicate(from)),
@@ -421,7 +421,7 @@ impl ElectionState {
         let candidacy = *candidacy;
         let votes = echo.total();
         let is_majority = votes.count as usize * 2 > electorate;
-        let plausible = votes.term <= self.seen_term.saturating_add(TERM_STEP_MAX);
+        let plausible = votes.term <= self.seen_term.saturating_add(MAX_TERM_STEP);
         if plausible {
             self.seen_term = self.seen_term.max(votes.term);
         }

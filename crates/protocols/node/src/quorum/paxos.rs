@@ -39,7 +39,7 @@ use crate::{
 const MAX_SLOTS: usize = 512;
 
 /// Maximum jump beyond the highest known ballot, so that a forged message can't exhaust the ballot numbers.
-const BALLOT_STEP_MAX: u64 = 1 << 32;
+const MAX_BALLOT_STEP: u64 = 1 << 32;
 
 /// An attempt fails after this many gossip intervals without a new reply.
 const WAVE_INTERVALS: u32 = 10;
@@ -49,9 +49,9 @@ const BACKOFF_INTERVALS: u32 = 5;
 const TAKEOVER_INTERVALS: u32 = 25;
 
 /// Maximum backoff exponent between attempts.
-const BACKOFF_DOUBLINGS_MAX: u32 = 4;
+const MAX_BACKOFF_DOUBLINGS: u32 = 4;
 /// Maximum backoff exponent for the reply timeout.
-const TIMEOUT_DOUBLINGS_MAX: u32 = 8;
+const MAX_TIMEOUT_DOUBLINGS: u32 = 8;
 
 /// Number of recent decisions covered by the checksum, few enough that every node still retains them.
 const SLOTS_COMPARED: usize = MAX_SLOTS / 2;
@@ -135,7 +135,7 @@ impl Proposer {
 
     /// How long to wait for the next reply.
     fn reply_timeout(&self, gossip_interval: Duration) -> Duration {
-        gossip_interval * (WAVE_INTERVALS << self.unanswered.min(TIMEOUT_DOUBLINGS_MAX))
+        gossip_interval * (WAVE_INTERVALS << self.unanswered.min(MAX_TIMEOUT_DOUBLINGS))
     }
 }
 
@@ -245,7 +245,7 @@ impl Consensus {
         let backoff_factor = match slot.proposer.as_ref().map_or(0, |proposer| proposer.attempts) {
             0 => 0.0,
             attempts => cx.random[Subsystem::Quorum]
-                .random_range(0.0..f64::from(1u32 << attempts.min(BACKOFF_DOUBLINGS_MAX))),
+                .random_range(0.0..f64::from(1u32 << attempts.min(MAX_BACKOFF_DOUBLINGS))),
         };
 
         if has_recovered {
@@ -323,7 +323,7 @@ impl Consensus {
             self.start_recovery(cx);
         }
         let Some(slot) = self.get_or_insert_slot(slot_id) else { return };
-        if ballot.number > slot.highest_ballot_seen.saturating_add(BALLOT_STEP_MAX) {
+        if ballot.number > slot.highest_ballot_seen.saturating_add(MAX_BALLOT_STEP) {
             return;
         }
 
@@ -406,7 +406,7 @@ impl Consensus {
     ) {
         let interval = cx.config.gossip_interval;
         let Some(slot) = self.open_slot_mut(slot_id) else { return };
-        if tally.number <= slot.highest_ballot_seen.saturating_add(BALLOT_STEP_MAX) {
+        if tally.number <= slot.highest_ballot_seen.saturating_add(MAX_BALLOT_STEP) {
             slot.highest_ballot_seen = slot.highest_ballot_seen.max(tally.number);
         }
 

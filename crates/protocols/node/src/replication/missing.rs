@@ -15,12 +15,12 @@ const MAX_PEERS: usize = 64;
 
 /// Half-life of the lateness estimate.
 const LATENESS_HALF_LIFE: Duration = Duration::from_secs(2);
-const LATENESS_MAX: Duration = Duration::from_secs(15);
+const MAX_LATENESS: Duration = Duration::from_secs(15);
 /// The tree counts as congested if writes arrive this much later than their announcements.
 const CONGESTED_LATENESS: Duration = Duration::from_millis(500);
 
 /// How long a request may make no progress while its peer is busy serving our other requests.
-const RESPONSE_TIMEOUT_MAX: Duration = Duration::from_secs(60);
+const MAX_RESPONSE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Announced writes that we haven't received, by writer.
 #[derive(Debug, Default)]
@@ -143,7 +143,7 @@ impl MissingWrites {
         let Some(writes) = self.by_writer.get(&writer) else { return };
         let waited = now.since(writes.since);
         if waited > self.lateness(now) {
-            self.lateness = waited.min(LATENESS_MAX);
+            self.lateness = waited.min(MAX_LATENESS);
             self.lateness_at = now;
         }
     }
@@ -192,7 +192,7 @@ impl MissingWrites {
             let waits_until = match writes.state {
                 RequestState::Announced => writes.since + repair_timeouts.before_request,
                 RequestState::Requested(source) if state_of(source.peer) == SourceState::Sending => {
-                    writes.since + RESPONSE_TIMEOUT_MAX
+                    writes.since + MAX_RESPONSE_TIMEOUT
                 }
                 RequestState::Requested(_) | RequestState::OutOfOrder => now,
             };

@@ -37,7 +37,7 @@ const LATE_FLOW_ACK: Range<Duration> = Duration::from_millis(750)..Duration::fro
 const REACHABLE_AFTER_FLOW_ACK: Duration = Duration::from_secs(1);
 
 /// Maximum number of queued comparison steps per peer. Each takes up to about 10 kB.
-const COMPARISONS_MAX: usize = 256;
+const MAX_COMPARISONS: usize = 256;
 
 /// One peer's send queue and flow control state.
 #[derive(Debug, Default)]
@@ -143,7 +143,7 @@ impl Replica {
 
     pub(crate) fn can_queue_comparison(&self, cx: &Context, to: NodeId) -> bool {
         cx.links.is_up(to)
-            && self.outboxes.get(to).is_none_or(|outbox| outbox.comparisons.len() < COMPARISONS_MAX)
+            && self.outboxes.get(to).is_none_or(|outbox| outbox.comparisons.len() < MAX_COMPARISONS)
     }
 
     /// Queues a step of a hash-based comparison. If too many are waiting, the step is dropped, and a later

@@ -47,7 +47,7 @@ pub(crate) const MAX_KEYS: usize = 1 << 16;
 
 /// With a shared cache, batches up to this size are applied one write at a time, because other nodes are
 /// likely to pass through the same intermediate logs.
-const SHARED_STEPS_MAX: usize = 8;
+const MAX_SHARED_STEPS: usize = 8;
 
 /// Logs at least this long append to a journal. Shorter ones are cached, so only one node has to copy them.
 const JOURNAL_FROM: usize = 128;
@@ -113,7 +113,7 @@ impl NodeStore {
         }
 
         self.note_patches(writer_entries);
-        let goes_one_by_one = self.shared_cache.is_some() && writer_entries.len() <= SHARED_STEPS_MAX
+        let goes_one_by_one = self.shared_cache.is_some() && writer_entries.len() <= MAX_SHARED_STEPS
             || (JOURNAL_FROM..=MAX_KEYS.saturating_sub(writer_entries.len()))
                 .contains(&self.key_count(writer));
         if goes_one_by_one && !writer_entries.iter().any(compaction::is_compaction) {

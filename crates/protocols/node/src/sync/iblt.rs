@@ -29,13 +29,13 @@ pub(super) const DEFINITION: StrategyDefinition = StrategyDefinition {
 };
 
 /// Maximum number of unfinished exchanges in each direction.
-const SESSIONS_MAX: usize = 64;
+const MAX_SESSIONS: usize = 64;
 /// How long an exchange may go without progress.
 const SESSION_TIMEOUT: Duration = Duration::from_secs(30);
 /// Symbols in the first batch per expected item. The paper measures 1.35 to 1.72.
 const SYMBOLS_PER_ITEM: f64 = 1.5;
 /// A shorter retry wouldn't be worth its packet headers.
-const RETRY_SYMBOLS_MIN: usize = 8;
+const MIN_RETRY_SYMBOLS: usize = 8;
 
 #[derive(Debug, Default)]
 struct SymbolStreams {
@@ -87,7 +87,7 @@ impl SyncPayload for SymbolStreams {
             }
             Reconcile::MoreSymbols => match self.outgoing.remove(&peer) {
                 Some(session) if session.symbols_sent < MAX_SYMBOLS => {
-                    let end = RETRY_SYMBOLS_MIN.max(2 * session.symbols_sent);
+                    let end = MIN_RETRY_SYMBOLS.max(2 * session.symbols_sent);
                     self.send_batch(replica, cx, peer, session, end);
                 }
                 _ => replica.queue_comparison(
@@ -139,7 +139,7 @@ impl SymbolStreams {
         let mut symbols = self.first_symbols(end.min(MAX_SYMBOLS));
         riblt::toggle(&mut symbols, session.later_changes.iter().copied());
 
-        for chunk in symbols[session.symbols_sent..].chunks(Reconcile::ITEMS_MAX) {
+        for chunk in symbols[session.symbols_sent..].chunks(Reconcile::MAX_ITEMS) {
             let first = session.symbols_sent;
             session.symbols_sent += chunk.len();
             let more = session.symbols_sent < symbols.len();
@@ -147,7 +147,7 @@ impl SymbolStreams {
             replica.queue_comparison(cx, peer, Body::Reconcile(step));
         }
 
-        if self.outgoing.len() < SESSIONS_MAX {
+        if self.outgoing.len() < MAX_SESSIONS {
             session.expires_at = cx.now + SESSION_TIMEOUT;
             self.outgoing.insert(peer, session);
         }
@@ -159,7 +159,7 @@ impl SymbolStreams {
         if first == 0 {
             session.symbols.clear();
         }
-        if session.symbols.len() == first && self.incoming.len() < SESSIONS_MAX {
+        if session.symbols.len() == first && self.incoming.len() < MAX_SESSIONS {
             session.symbols.extend(symbols);
             session.expires_at = now + SESSION_TIMEOUT;
             self.incoming.insert(peer, session);

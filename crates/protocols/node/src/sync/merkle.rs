@@ -78,14 +78,14 @@ pub(super) struct Difference {
 impl Difference {
     pub(super) fn send(mut self, replica: &mut Replica, cx: &mut Context, peer: NodeId) {
         self.ours.sort_unstable();
-        for dots in self.ours.chunks(Reconcile::ITEMS_MAX) {
+        for dots in self.ours.chunks(Reconcile::MAX_ITEMS) {
             replica.queue_comparison(cx, peer, Body::IHave(dots.to_vec()));
         }
-        for items in self.theirs.chunks(Reconcile::ITEMS_MAX) {
+        for items in self.theirs.chunks(Reconcile::MAX_ITEMS) {
             replica.queue_comparison(cx, peer, Body::Reconcile(Reconcile::Unknown(items.to_vec())));
         }
         while !self.branches.is_empty() {
-            let count = self.branches.len().min(Reconcile::BRANCHES_MAX);
+            let count = self.branches.len().min(Reconcile::MAX_BRANCHES);
             let branches = self.branches.drain(..count).collect();
             replica.queue_comparison(cx, peer, Body::Reconcile(Reconcile::Branches(branches)));
         }

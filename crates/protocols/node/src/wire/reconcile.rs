@@ -37,7 +37,7 @@ pub struct Branch {
 
 impl Reconcile {
     /// Maximum branches per message. Messages are short so that they don't delay probes on a slow link.
-    pub(crate) const BRANCHES_MAX: usize = 64;
+    pub(crate) const MAX_BRANCHES: usize = 64;
     /// Maximum items or symbols per message.
-    pub(crate) const ITEMS_MAX: usize = 512;
+    pub(crate) const MAX_ITEMS: usize = 512;
 }

@@ -20,7 +20,7 @@ use super::{
 };
 
 /// Maximum number of writes in an anti-entropy response.
-const RESPONSE_WRITES_MAX: usize = 20;
+const MAX_RESPONSE_WRITES: usize = 20;
 
 /// With the `expires-writes` bug, anti-entropy skips writes older than this.
 const EXPIRY: Duration = Duration::from_secs(10);
@@ -455,11 +455,11 @@ impl Heartbeats {
         let versions: BTreeMap<Dot, u64> =
             versions.iter().map(|dot| (generation_start(*dot), dot.counter)).collect();
         let bug = self.settings.bug;
-        let searched = if bug == Bug::SearchesFirstWrites { RESPONSE_WRITES_MAX } else { usize::MAX };
+        let searched = if bug == Bug::SearchesFirstWrites { MAX_RESPONSE_WRITES } else { usize::MAX };
         let writes_max = if self.settings.change == CodeChange::ShorterAnswers {
-            RESPONSE_WRITES_MAX / 2
+            MAX_RESPONSE_WRITES / 2
         } else {
-            RESPONSE_WRITES_MAX
+            MAX_RESPONSE_WRITES
         };
 
         let mut missing = Vec::new();

@@ -5,7 +5,7 @@ use std::net::Ipv6Addr;
 use rumormill_protocol::Error;
 
 /// Far longer than any host name, but short enough to bound the work of expanding a pattern.
-const PATTERN_BYTES_MAX: usize = 4_096;
+const MAX_PATTERN_BYTES: usize = 4_096;
 
 /// Parses at most `count_max` hosts, which are separated by commas or line breaks. Lines that start with `#`
 /// are comments.
@@ -41,7 +41,7 @@ fn expand(pattern: &str, count_max: usize) -> Result<Vec<String>, Error> {
             .hint("expected hosts or numeric ranges, such as `a,user@b:2222,node[01-04,07]`")
     };
     // ssh would interpret a leading dash as an option.
-    if pattern.starts_with('-') || pattern.contains(char::is_whitespace) || pattern.len() > PATTERN_BYTES_MAX
+    if pattern.starts_with('-') || pattern.contains(char::is_whitespace) || pattern.len() > MAX_PATTERN_BYTES
     {
         return Err(invalid());
     }

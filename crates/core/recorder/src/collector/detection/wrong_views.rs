@@ -8,7 +8,7 @@ use rumormill_results::{Anomaly, AnomalyKind};
 use crate::time::micros_between;
 
 /// Caps the members tracked per anomaly kind, since in a broken cluster every pair of nodes can be affected.
-const MEMBERS_MAX: usize = 100;
+const MAX_MEMBERS: usize = 100;
 
 /// The members that other nodes had an incorrect view of.
 #[derive(Debug, Default)]
@@ -27,7 +27,7 @@ impl WrongViews {
     /// `observer` missed.
     pub(super) fn record(&mut self, kind: AnomalyKind, member: NodeId, at: Time, observer: NodeId) {
         let same_kind = self.0.range((kind, NodeId(0))..=(kind, NodeId(u32::MAX)));
-        if !self.0.contains_key(&(kind, member)) && same_kind.count() >= MEMBERS_MAX {
+        if !self.0.contains_key(&(kind, member)) && same_kind.count() >= MAX_MEMBERS {
             return;
         }
 

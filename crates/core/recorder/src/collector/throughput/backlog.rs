@@ -9,22 +9,22 @@ use std::time::Duration;
 use rumormill_protocol::Time;
 
 /// With fewer writes per third, noise can look like a trend.
-const THIRD_WRITES_MIN: usize = 15;
+const MIN_THIRD_WRITES: usize = 15;
 
 /// The smallest rise of the median from the first third to the last one, in seconds.
-const RISE_SECONDS_MIN: f64 = 0.1;
+const MIN_RISE_SECONDS: f64 = 0.1;
 /// The smallest rise as a fraction of the first median.
-const RISE_FRACTION_MIN: f64 = 0.1;
+const MIN_RISE_FRACTION: f64 = 0.1;
 
 /// The smallest growth, in seconds per second.
-const GROWTH_MIN: f64 = 0.01;
+const MIN_GROWTH: f64 = 0.01;
 
 /// The minimum fraction of the total rise between consecutive thirds. This rules out the single step caused
 /// by a fault.
-const STEP_FRACTION_MIN: f64 = 0.2;
+const MIN_STEP_FRACTION: f64 = 0.2;
 
 /// The minimum gap between the interquartile ranges of the first and last thirds, as a fraction of the rise.
-const GAP_FRACTION_MIN: f64 = 0.2;
+const MIN_GAP_FRACTION: f64 = 0.2;
 
 /// The latency of one write.
 #[derive(Clone, Copy, Debug)]
@@ -52,12 +52,12 @@ struct Third {
 impl Backlog {
     /// Whether latency rises at all, even if only within the noise.
     pub(super) fn is_rising(self) -> bool {
-        self.growth >= GROWTH_MIN
+        self.growth >= MIN_GROWTH
     }
 
     pub(super) fn new(mut writes: Vec<WriteLatency>) -> Self {
         let length = writes.len() / 3;
-        if length < THIRD_WRITES_MIN {
+        if length < MIN_THIRD_WRITES {
             return Self::default();
         }
 
@@ -73,10 +73,10 @@ impl Backlog {
         }
 
         let growth = rise / (last.at - first.at);
-        let is_large = rise >= RISE_SECONDS_MIN.max(RISE_FRACTION_MIN * first.median) && growth >= GROWTH_MIN;
+        let is_large = rise >= MIN_RISE_SECONDS.max(MIN_RISE_FRACTION * first.median) && growth >= MIN_GROWTH;
         let is_steady =
-            (middle.median - first.median).min(last.median - middle.median) >= STEP_FRACTION_MIN * rise;
-        let exceeds_noise = last.lower - first.upper >= GAP_FRACTION_MIN * rise;
+            (middle.median - first.median).min(last.median - middle.median) >= MIN_STEP_FRACTION * rise;
+        let exceeds_noise = last.lower - first.upper >= MIN_GAP_FRACTION * rise;
         Self { grows: is_large && is_steady && exceeds_noise, growth }
     }
 }

@@ -11,10 +11,10 @@ use rumormill_scenario::{Case, Values};
 use crate::{collector::End, truth::WriteCoverage};
 
 /// The largest harmless difference, as a fraction of the phase's deliveries.
-const IMBALANCE_MAX: f64 = 0.1;
+const MAX_IMBALANCE: f64 = 0.1;
 
 /// At a constant rate, the ends also differ by chance. This many standard deviations are tolerated.
-const DEVIATIONS_MAX: f64 = 3.0;
+const MAX_DEVIATIONS: f64 = 3.0;
 
 /// The approximate size of a delivery apart from its value.
 const OVERHEAD_BYTES: usize = 16;
@@ -73,9 +73,9 @@ impl Edges {
         }
 
         let is_incompressible = case.workload.values == Values::Random && case.workload.change == 1.0;
-        let is_impossible = is_incompressible && wire_bytes < (1.0 - IMBALANCE_MAX) * self.due;
-        let is_chance = has_constant_rate(case) && growth.abs() <= DEVIATIONS_MAX * self.variance.sqrt();
-        if growth.abs() <= IMBALANCE_MAX * self.due || is_chance && !is_impossible {
+        let is_impossible = is_incompressible && wire_bytes < (1.0 - MAX_IMBALANCE) * self.due;
+        let is_chance = has_constant_rate(case) && growth.abs() <= MAX_DEVIATIONS * self.variance.sqrt();
+        if growth.abs() <= MAX_IMBALANCE * self.due || is_chance && !is_impossible {
             return None;
         }
 

@@ -13,13 +13,13 @@ const QUARTER: usize = POINTS / 4;
 /// A cluster is falling behind if its backlog grows by this fraction of the offered writes.
 const BEHIND_FRACTION: f64 = 0.05;
 /// The smallest backlog, in writes, that counts as falling behind.
-const BEHIND_WRITES_MIN: f64 = 10.0;
+const MIN_BEHIND_WRITES: f64 = 10.0;
 
 /// The distance from the first quarter to the last one, as a fraction of the phase.
 const RISE_SPAN_FRACTION: f64 = 0.75;
 
 /// The minimum fraction of the total rise between consecutive quarters.
-const STEP_FRACTION_MIN: f64 = 0.1;
+const MIN_STEP_FRACTION: f64 = 0.1;
 
 /// A rise at the end counts if it exceeds the limits above, and the peak of the first half, by this factor.
 const STEEP_FACTOR: f64 = 4.0;
@@ -73,14 +73,14 @@ impl Outstanding {
     pub(super) fn falls_behind(&self, offered_pairs: f64, receivers: f64) -> bool {
         let minima: Vec<_> = self.counts().chunks(QUARTER).map(lowest).collect();
         let rise = minima[3] - minima[0];
-        rise > (BEHIND_FRACTION * RISE_SPAN_FRACTION * offered_pairs).max(BEHIND_WRITES_MIN * receivers)
-            && minima.windows(2).all(|pair| pair[1] - pair[0] >= STEP_FRACTION_MIN * rise)
+        rise > (BEHIND_FRACTION * RISE_SPAN_FRACTION * offered_pairs).max(MIN_BEHIND_WRITES * receivers)
+            && minima.windows(2).all(|pair| pair[1] - pair[0] >= MIN_STEP_FRACTION * rise)
     }
 
     /// Whether the count rises steeply in the last parts, as after a late stage with too many writes.
     pub(super) fn ends_behind(&self, offered_pairs: f64, receivers: f64) -> bool {
         let counts = self.counts();
-        let early_peak = counts[..POINTS / 2].iter().copied().fold(BEHIND_WRITES_MIN * receivers, f64::max);
+        let early_peak = counts[..POINTS / 2].iter().copied().fold(MIN_BEHIND_WRITES * receivers, f64::max);
         let rises = counts[POINTS - QUARTER / 3..].is_sorted_by(|earlier, later| earlier < later);
         rises
             && counts[POINTS - 1]

@@ -4,7 +4,7 @@ use std::cell::OnceCell;
 
 use rumormill_protocol::{Dot, NodeId, Time};
 
-use super::{DeliveryModel, OpenWrite, WAIT_MAX, WAIT_MIN, Writes};
+use super::{DeliveryModel, MAX_WAIT, MIN_WAIT, OpenWrite, Writes};
 use crate::truth::{GroundTruth, Receiver, Receivers};
 
 /// How far a write has spread.
@@ -138,12 +138,12 @@ impl WriteCoverage<'_> {
         };
 
         match self.writes.model {
-            _ if age < WAIT_MIN => false,
+            _ if age < MIN_WAIT => false,
             // Wait for ignored nodes too because their stale reads are counted.
             DeliveryModel::Log => !self.everyone().any(waits),
             // There is no final inspection, so only an open write can show that a new node lacks it.
             DeliveryModel::Store => !self.writes.expects_new_nodes && !self.others().any(waits),
-            DeliveryModel::Broadcast => age > WAIT_MAX || !self.others().any(waits),
+            DeliveryModel::Broadcast => age > MAX_WAIT || !self.others().any(waits),
         }
     }
 

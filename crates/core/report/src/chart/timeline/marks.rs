@@ -12,9 +12,9 @@ use crate::chart::{
 /// The height of a phase strip or a row of labels.
 const LANE_HEIGHT: f64 = 15.0;
 /// Labels that don't fit in this many rows are omitted.
-const LABEL_LANES_MAX: usize = 4;
+const MAX_LABEL_LANES: usize = 4;
 /// More faults of one kind share a single label.
-const LABELED_FAULTS_MAX: usize = 4;
+const MAX_LABELED_FAULTS: usize = 4;
 
 /// The events of all tracks, from left to right.
 pub(super) struct Marks {
@@ -59,7 +59,7 @@ impl Marks {
 
     /// Adds faults of one kind. `owner` prefixes the labels that only apply to this track.
     fn add_faults(&mut self, faults: &[&FaultReport], owner: &str) {
-        let is_grouped = faults.len() > LABELED_FAULTS_MAX;
+        let is_grouped = faults.len() > MAX_LABELED_FAULTS;
         for (index, fault) in faults.iter().enumerate() {
             let (period, mut label) = describe(fault);
             if is_grouped {
@@ -98,7 +98,7 @@ impl Marks {
             let text = truncate(&mark.label, width);
             let left = mark.left.min(width - text_width(&text));
             let lane = lanes.iter().position(|(free_from, _)| left >= *free_from).unwrap_or(lanes.len());
-            if lane == LABEL_LANES_MAX || std::mem::replace(&mut previous, &mark.label) == mark.label {
+            if lane == MAX_LABEL_LANES || std::mem::replace(&mut previous, &mark.label) == mark.label {
                 continue;
             }
 
@@ -141,7 +141,7 @@ impl Marks {
 
     /// Draws the marks across a panel. Overlapping periods are shaded once.
     pub(super) fn draw(&self, svg: &mut Svg, top: f64, bottom: f64) {
-        const LINE_SPACING_MIN: f64 = 4.0;
+        const MIN_LINE_SPACING: f64 = 4.0;
         let mut shaded_to = 0.0;
         let mut free_from = 0.0;
         for mark in &self.marks {
@@ -152,7 +152,7 @@ impl Marks {
             }
             if mark.left >= free_from {
                 svg.line(mark.class, (mark.left, top), (mark.left, bottom));
-                free_from = mark.left + LINE_SPACING_MIN;
+                free_from = mark.left + MIN_LINE_SPACING;
             }
         }
     }

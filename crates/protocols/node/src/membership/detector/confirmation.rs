@@ -18,7 +18,7 @@ const SILENT_PERIODS: u32 = 2;
 const RECOVERY_PERIODS: u32 = 3;
 
 /// Minimum timeout for the final ping to a suspect.
-const LAST_PING_WAIT_MIN: Duration = Duration::from_millis(10);
+const MIN_LAST_PING_WAIT: Duration = Duration::from_millis(10);
 
 /// Number of unresponsive peers to ping when checking whether a partition has healed.
 const WITNESSES: usize = 3;
@@ -55,7 +55,7 @@ impl Membership {
 
         let targets = if cx.links.is_up(member) { vec![member] } else { self.unresponsive_peers(cx) };
         let wait =
-            (LAST_PING_ROUND_TRIPS * cx.round_trip).max(LAST_PING_WAIT_MIN).min(cx.config.probe_timeout);
+            (LAST_PING_ROUND_TRIPS * cx.round_trip).max(MIN_LAST_PING_WAIT).min(cx.config.probe_timeout);
         if targets.is_empty() || !self.suspicions.try_start_last_ping(member, cx.now + wait) {
             return false;
         }

@@ -9,7 +9,7 @@ use rumormill_protocol::Time;
 use crate::{membership::Membership, node::Context};
 
 /// Maximum local health score (S in the paper).
-const SCORE_MAX: u8 = 8;
+const MAX_SCORE: u8 = 8;
 
 /// Fraction of the probe's remaining time after which an indirect prober sends a nack.
 const NACK_TIMEOUT_FRACTION: f64 = 0.8;
@@ -17,7 +17,7 @@ const NACK_TIMEOUT_FRACTION: f64 = 0.8;
 /// Waking up at least `probe_timeout / LATE_WAKE_DIVISOR` late invalidates the current probe.
 const LATE_WAKE_DIVISOR: u32 = 4;
 
-/// The local health score of a node, from 0 (healthy) to [`SCORE_MAX`] (section 4.1).
+/// The local health score of a node, from 0 (healthy) to [`MAX_SCORE`] (section 4.1).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Health(u8);
 
@@ -30,7 +30,7 @@ impl Health {
     /// Raises the score by one for each sign of local trouble: a failed probe, a missed nack or a suspicion
     /// against this node.
     pub(crate) fn worsen(&mut self, signs: u8) {
-        self.0 = self.0.saturating_add(signs).min(SCORE_MAX);
+        self.0 = self.0.saturating_add(signs).min(MAX_SCORE);
     }
 
     /// Multiplies a timeout or interval by the score plus one.

@@ -16,14 +16,14 @@ use crate::{
 const DIAL_GRACE: Duration = Duration::from_secs(10);
 
 /// Maximum delay before probing a new neighbor that we failed to dial.
-const PROBE_GRACE_MAX: Duration = Duration::from_secs(30);
+const MAX_PROBE_GRACE: Duration = Duration::from_secs(30);
 /// A pending dial may just be waiting on a busy machine, so we delay the first probe by the ring epoch
 /// divided by this. With no bound, dead neighbors would rotate out before they were ever probed.
 const PROBE_GRACE_DIVISOR: u32 = 8;
 
 /// Maximum time that probing is deferred after a warm boot. When thousands of nodes start at once, their
 /// handshakes saturate the machine, and late acks would cause false suspicions.
-const WARM_BOOT_HOLD_MAX: Duration = Duration::from_secs(60);
+const MAX_WARM_BOOT_HOLD: Duration = Duration::from_secs(60);
 
 /// Delay before recomputing neighbors when a non-neighbor connects, as it may have seen a change before us.
 const RECOMPUTE_AFTER_CONNECTION: Duration = Duration::from_secs(5);
@@ -34,7 +34,7 @@ const RECOMPUTE_AFTER_CHANGE: Duration = Duration::from_secs(1);
 
 /// Minimum interval between such recomputations. During a mass join each one yields different neighbors, and
 /// handshakes are expensive.
-const RECOMPUTE_INTERVAL_MIN: Duration = Duration::from_secs(5);
+const MIN_RECOMPUTE_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Delay before recomputing neighbors after a join in a small cluster. Most members are neighbors there
 /// anyway, so waiting longer would save few handshakes.
@@ -239,7 +239,7 @@ impl Neighbors {
     pub(crate) fn recompute_soon(&mut self, now: Time) {
         let soon = now + RECOMPUTE_AFTER_CHANGE;
         self.schedule_recompute(
-            self.last_recompute.map_or(soon, |last| soon.max(last + RECOMPUTE_INTERVAL_MIN)),
+            self.last_recompute.map_or(soon, |last| soon.max(last + MIN_RECOMPUTE_INTERVAL)),
         );
     }
 
@@ -310,13 +310,13 @@ impl Neighbors {
     pub(crate) fn record_failed_dial(&mut self, peer: NodeId, is_unreachable: bool) {
         if let Some(neighbor) = self.wanted.get_mut(peer) {
             neighbor.probe_grace =
-                if is_unreachable { Duration::ZERO } else { neighbor.probe_grace.min(PROBE_GRACE_MAX) };
+                if is_unreachable { Duration::ZERO } else { neighbor.probe_grace.min(MAX_PROBE_GRACE) };
         }
     }
 
-    /// Defers probing until all neighbors are connected, for at most [`WARM_BOOT_HOLD_MAX`].
+    /// Defers probing until all neighbors are connected, for at most [`MAX_WARM_BOOT_HOLD`].
     pub(crate) fn defer_probing(&mut self, now: Time) {
-        self.hold = Some(now + WARM_BOOT_HOLD_MAX);
+        self.hold = Some(now + MAX_WARM_BOOT_HOLD);
     }
 
     /// The neighbors of any member.

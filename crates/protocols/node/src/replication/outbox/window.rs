@@ -23,7 +23,7 @@ const SLOWER_PATH_AFTER: Duration = Duration::from_secs(10);
 /// Flow acks per window.
 const FLOW_ACKS: usize = 4;
 /// Maximum ratio of the next window size to the bytes in flight.
-const GROWTH_FACTOR_MAX: f64 = 2.0;
+const MAX_GROWTH_FACTOR: f64 = 2.0;
 
 /// Limits the bytes in flight to a peer in order to keep network queues short.
 ///
@@ -158,7 +158,7 @@ impl Window {
         self.queued_back = round_trip - self.round_trip_min - queued;
 
         let forward = self.round_trip_min + queued;
-        let growth = (self.round_trip_min + QUEUE_DELAY).div_duration_f64(forward).min(GROWTH_FACTOR_MAX);
+        let growth = (self.round_trip_min + QUEUE_DELAY).div_duration_f64(forward).min(MAX_GROWTH_FACTOR);
         let needed = BASE_BYTES + (request.in_flight_bytes as f64 * growth) as usize;
 
         // Don't shrink the window just because we're application limited.

@@ -153,8 +153,8 @@ impl KeyIndex {
 
     /// Returns the writes whose keys have the same hash as `item`'s. There is rarely more than one.
     pub(crate) fn with_key_of(&self, item: u64) -> impl Iterator<Item = Dot> {
-        const COLLISIONS_MAX: usize = 8;
-        self.items(ItemPrefix::of(item, u64::BITS - WRITE_BITS)).map(|(_, dot)| *dot).take(COLLISIONS_MAX)
+        const MAX_COLLISIONS: usize = 8;
+        self.items(ItemPrefix::of(item, u64::BITS - WRITE_BITS)).map(|(_, dot)| *dot).take(MAX_COLLISIONS)
     }
 
     pub(crate) fn root_hash(&self) -> u64 {

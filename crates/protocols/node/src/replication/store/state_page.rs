@@ -21,10 +21,10 @@ use crate::{
 };
 
 /// Size above which a page is subdivided. Well below the message size limit.
-const PAGE_BYTES_MAX: usize = 2 * CHUNK_BYTES;
+const MAX_PAGE_BYTES: usize = 2 * CHUNK_BYTES;
 
 /// A state with fewer pages is cheap enough to simulate page by page.
-const BUNDLED_PAGES_MIN: usize = 8;
+const MIN_BUNDLED_PAGES: usize = 8;
 
 /// One message's worth of a node's full state.
 ///
@@ -62,7 +62,7 @@ impl Snapshot {
     pub(crate) fn bundles(&self, estimate_seed: u64, bundle_bytes: usize) -> Vec<StatePage> {
         let mut ranges = self.page_ranges();
         let count = bundle_bytes.div_ceil(CHUNK_BYTES);
-        if count < 2 || ranges.len() < BUNDLED_PAGES_MIN || !ranges.iter().all(PageRange::is_warm_boot_page) {
+        if count < 2 || ranges.len() < MIN_BUNDLED_PAGES || !ranges.iter().all(PageRange::is_warm_boot_page) {
             return self.pages_of(&ranges, estimate_seed);
         }
 
@@ -113,7 +113,7 @@ impl Snapshot {
 
             match bytes_max {
                 0 => {}
-                1..=PAGE_BYTES_MAX => ranges.push(PageRange {
+                1..=MAX_PAGE_BYTES => ranges.push(PageRange {
                     from,
                     to,
                     bytes_max,

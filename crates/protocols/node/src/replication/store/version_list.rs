@@ -25,7 +25,7 @@ use crate::{
 const DRAWS: u64 = 8;
 
 /// Digests with up to this many writers are cheap enough to compress exactly.
-const EXACT_WRITERS_MAX: usize = 1_024;
+const MAX_EXACT_WRITERS: usize = 1_024;
 
 /// Digests are also compressed exactly if more than one in this many writers has changed, because scanning
 /// the changes would take about as long as zstd.
@@ -111,7 +111,7 @@ impl VersionList {
         compressed_length: impl Fn(Self) -> usize,
     ) -> Option<usize> {
         let (start, changes) = self.changes(id_encoding)?;
-        if start.writers == ALL_WRITERS && start.versions.len() <= EXACT_WRITERS_MAX
+        if start.writers == ALL_WRITERS && start.versions.len() <= MAX_EXACT_WRITERS
             || changes.len() > start.versions.len() / EXACT_FROM_ONE_IN
         {
             return None;

@@ -29,7 +29,7 @@ const CONGESTED_WAVE_INTERVAL: Duration = Duration::from_secs(120);
 const ORPHAN_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A node whose distance has grown this often in one wave is probably in a cycle with no way to the root.
-const DETOURS_MAX: u8 = 4;
+const MAX_DETOURS: u8 = 4;
 
 impl Wave {
     const fn is_same(&self, other: &Self) -> bool {
@@ -120,7 +120,7 @@ impl Tree {
 
     /// Whether we have been cut off from the root, or possibly in a cycle, long enough to start our own wave.
     pub(crate) fn needs_wave(&self, now: Time) -> bool {
-        (self.is_orphan() || self.detours == DETOURS_MAX)
+        (self.is_orphan() || self.detours == MAX_DETOURS)
             && self.next.is_none()
             && now >= self.since + ORPHAN_TIMEOUT
     }
@@ -278,7 +278,7 @@ impl Tree {
 
     /// Gives up looking for a way to the root, so that the next write starts a wave.
     pub(crate) const fn lose_root(&mut self) {
-        self.detours = DETOURS_MAX;
+        self.detours = MAX_DETOURS;
     }
 
     /// Forgets the parent if it is this peer. Returns whether it was.
@@ -338,7 +338,7 @@ impl Tree {
     pub(crate) fn needs_parent(&self) -> bool {
         let theirs = self.parent.and_then(|parent| self.distances.get(parent));
         let is_too_far = theirs.zip(self.wave).is_some_and(|(theirs, mine)| *theirs >= mine.distance);
-        self.is_orphan() || is_too_far && self.detours < DETOURS_MAX
+        self.is_orphan() || is_too_far && self.detours < MAX_DETOURS
     }
 
     /// Sets the parent. Returns whether that increased our distance, which the peers must then learn.
@@ -346,7 +346,7 @@ impl Tree {
         self.parent = Some(parent);
         self.backups.retain(|backup| *backup != parent);
 
-        let is_detour = |mine: &&mut Wave| mine.distance <= its_distance && self.detours < DETOURS_MAX;
+        let is_detour = |mine: &&mut Wave| mine.distance <= its_distance && self.detours < MAX_DETOURS;
         let Some(mine) = self.wave.as_mut().filter(is_detour) else { return false };
         mine.distance = its_distance.saturating_add(1);
         self.detours += 1;
@@ -465,7 +465,7 @@ mod tests {
         let mut tree = Tree::default();
         receive(&mut tree, 5, wave(0, 1, 0));
         let announced = (1..100).filter(|round| tree.attach(NodeId(5), 3 * round)).count();
-        assert_eq!(announced, usize::from(DETOURS_MAX));
+        assert_eq!(announced, usize::from(MAX_DETOURS));
         assert!(tree.needs_wave(at(5000)));
     }
 

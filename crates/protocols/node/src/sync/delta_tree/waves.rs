@@ -15,7 +15,7 @@ use crate::{
 };
 
 /// Minimum time that the previous tree's links stay eager after a wave, to drain in-flight writes.
-const SETTLE_TIME_MIN: Duration = Duration::from_millis(250);
+const MIN_SETTLE_TIME: Duration = Duration::from_millis(250);
 
 /// How long to wait for a child slot before picking a parent that is full. Allows for queueing under load.
 const OFFER_TIMEOUT: Duration = Duration::from_secs(2);
@@ -261,7 +261,7 @@ impl DeltaTree {
         if self.role(peer) == LinkRole::Lazy && !replica.is_cursor_evicted(cx, peer) {
             let mut end = replica.log_end();
             if !self.tree.is_settling() {
-                let in_flight = (2 * tree_crossing_time(cx)).max(SETTLE_TIME_MIN);
+                let in_flight = (2 * tree_crossing_time(cx)).max(MIN_SETTLE_TIME);
                 end = self.recent.first_position_since(
                     Time(cx.now.nanos().saturating_sub(in_flight.as_nanos() as u64)),
                     end,
@@ -292,5 +292,5 @@ fn shuffled_neighbors(cx: &mut Context) -> Vec<NodeId> {
 /// Delay from a wave until non-tree links become lazy: one RTT for children to graft, and another for
 /// in-flight writes to arrive.
 pub(super) fn settle_time(cx: &Context) -> Duration {
-    (2 * cx.round_trip).max(SETTLE_TIME_MIN)
+    (2 * cx.round_trip).max(MIN_SETTLE_TIME)
 }

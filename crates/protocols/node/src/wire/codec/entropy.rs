@@ -11,7 +11,7 @@ const FRAME_BYTES: usize = 12;
 const MIN_GAIN_PARTS: usize = 64;
 
 /// Minimum number of value bytes needed to test for randomness.
-const VALUE_BYTES_MIN: usize = 64;
+const MIN_VALUE_BYTES: usize = 64;
 
 /// Maximum number of value bytes sampled.
 const SAMPLES: usize = 256;
@@ -28,7 +28,7 @@ static JITTER: [u32; SAMPLES] = {
 };
 
 /// Standard deviations above the expected collision count that still pass as random.
-const DEVIATIONS_MAX: usize = 4;
+const MAX_DEVIATIONS: usize = 4;
 
 /// Whether a body of `body_bytes` containing `entries` is almost entirely random data. May miss a few repeats
 /// of the same random value.
@@ -36,7 +36,7 @@ pub(super) fn is_incompressible(entries: &[Entry], body_bytes: usize) -> bool {
     let value_bytes: usize = entries.iter().map(|entry| entry.value.len()).sum();
     // zstd saves up to half of the IDs, counters and keys between random values.
     let gain_max = body_bytes.saturating_sub(value_bytes) / 2;
-    value_bytes >= VALUE_BYTES_MIN
+    value_bytes >= MIN_VALUE_BYTES
         && gain_max <= FRAME_BYTES + body_bytes / MIN_GAIN_PARTS
         && looks_random(entries, value_bytes)
 }
@@ -62,7 +62,7 @@ fn looks_random(entries: &[Entry], value_bytes: usize) -> bool {
 
     // Two random bytes collide with probability 1/256, and the count's variance is close to its mean.
     let mean = samples * (samples - 1) / 2 / 256;
-    equal_pairs <= mean + DEVIATIONS_MAX * mean.isqrt()
+    equal_pairs <= mean + MAX_DEVIATIONS * mean.isqrt()
 }
 
 /// Returns a sample's offset in the concatenated values, jittered to avoid aliasing with fixed-size records.

@@ -21,7 +21,7 @@ use crate::{
 const ENTRIES_PER_MESSAGE: usize = 1 << 16;
 
 /// Maximum number of items to allocate for before they have been decoded.
-const RESERVED_MAX: usize = 512;
+const MAX_RESERVED: usize = 512;
 
 /// Decodes a message body of the given kind.
 pub(super) fn body(kind: u8, mut reader: Reader<'_>) -> Result<Body, DecodeError> {
@@ -214,7 +214,7 @@ fn dots(reader: &mut Reader<'_>) -> Result<Vec<Dot>, DecodeError> {
 /// Decodes an IWANT's versions. Writers must be strictly ascending, or repeats would amplify the response.
 fn after(reader: &mut Reader<'_>) -> Result<Vec<(NodeId, u64)>, DecodeError> {
     // A version takes at least two bytes.
-    let mut after: Vec<(NodeId, u64)> = Vec::with_capacity((reader.remaining() / 2).min(RESERVED_MAX));
+    let mut after: Vec<(NodeId, u64)> = Vec::with_capacity((reader.remaining() / 2).min(MAX_RESERVED));
     while reader.remaining() > 0 {
         at_most(MAX_DIGEST_ENTRIES as usize, after.len() + 1)?;
         let writer = member_id(reader)?;
@@ -240,7 +240,7 @@ fn entries(reader: &mut Reader<'_>) -> Result<Vec<Entry>, DecodeError> {
 
             // The writes in a message tend to have similar sizes.
             if entries.is_empty() {
-                entries.reserve((body_bytes / (body_bytes - reader.remaining()) * 9 / 8).min(RESERVED_MAX));
+                entries.reserve((body_bytes / (body_bytes - reader.remaining()) * 9 / 8).min(MAX_RESERVED));
             }
             entries.push(entry);
         }

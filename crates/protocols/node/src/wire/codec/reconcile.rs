@@ -57,7 +57,7 @@ pub(super) fn step(reader: &mut Reader<'_>) -> Result<Reconcile, DecodeError> {
     match reader.u8()? {
         ROOT => hash(reader).map(Reconcile::Root),
         BRANCHES => {
-            let branches = list(reader, Reconcile::BRANCHES_MAX, branch)?;
+            let branches = list(reader, Reconcile::MAX_BRANCHES, branch)?;
             // Overlapping branches would make us scan and announce the same items repeatedly.
             if !branches.is_sorted_by(|left, right| left.prefix.range().end() < right.prefix.range().start())
             {
@@ -65,11 +65,11 @@ pub(super) fn step(reader: &mut Reader<'_>) -> Result<Reconcile, DecodeError> {
             }
             Ok(Reconcile::Branches(branches))
         }
-        UNKNOWN => list(reader, Reconcile::ITEMS_MAX, hash).map(Reconcile::Unknown),
+        UNKNOWN => list(reader, Reconcile::MAX_ITEMS, hash).map(Reconcile::Unknown),
         SYMBOLS => {
             let number = reader.varint_u32()? as usize;
             let first = number >> 1;
-            let symbols = list(reader, Reconcile::ITEMS_MAX, symbol)?;
+            let symbols = list(reader, Reconcile::MAX_ITEMS, symbol)?;
             if symbols.is_empty() || first + symbols.len() > MAX_SYMBOLS {
                 return Err(DecodeError::Range);
             }
