@@ -21,7 +21,17 @@ TESTS = re.compile(r"^#\[cfg\(test\)\]\nmod \w+ \{", re.M)
 BACKEND = re.compile(r"(?<!key::ON, )\bBackendKind::(Sim|Local|Fleet|Programs)\b")
 # The names of backends in scenarios and results, the backends, and their list.
 BACKEND_PATHS = ["core/scenario/", "core/results/src/run/conditions.rs", "backends/", "apps/rumormill/src/backends"]
-ACYCLIC = ["core/report", "core/sweep", "protocols/node", "apps/rumormill"]
+ACYCLIC = [
+    "analysis/hunt",
+    "analysis/load",
+    "apps/rumormill",
+    "apps/standalone",
+    "backends/fleet",
+    "backends/programs",
+    "core/report",
+    "core/sweep",
+    "protocols/node",
+]
 
 
 def main(arguments):

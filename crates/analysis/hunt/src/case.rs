@@ -5,7 +5,11 @@ use std::time::Duration;
 use rumormill_protocol::{Error, Subject};
 use rumormill_scenario::{Case, Direction, Fault, ScenarioBuilder, key};
 
-use crate::fault_space::{FAULT_DURATIONS_SECONDS, all_durations};
+/// The standard fault durations. Longer faults aren't always worse, so short ones are tried first.
+pub(crate) const FAULT_DURATIONS_SECONDS: [u64; 7] = [1, 2, 4, 8, 15, 30, 60];
+
+/// The durations of outages that outlast long timers.
+pub(crate) const LONG_SECONDS: [u64; 2] = [120, 300];
 
 /// When the first fault begins.
 pub(crate) const FIRST_FAULT_AT: Duration = Duration::from_secs(5);
@@ -238,4 +242,9 @@ impl TestCase {
 /// The protocol period, but at least [`MIN_PERIOD`].
 fn period(subject: &Subject) -> Duration {
     subject.period.max(MIN_PERIOD)
+}
+
+/// All durations that a search tries, in ascending order.
+pub(crate) fn all_durations() -> impl DoubleEndedIterator<Item = Duration> {
+    FAULT_DURATIONS_SECONDS.into_iter().chain(LONG_SECONDS).map(Duration::from_secs)
 }

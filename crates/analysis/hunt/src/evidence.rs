@@ -67,6 +67,16 @@ impl FromIterator<bool> for ViolationRate {
 }
 
 impl TrialRunner<'_> {
+    /// How many of a case's runs for the given purpose violated an invariant.
+    pub(crate) fn violation_rate(
+        &self,
+        case: &TestCase,
+        invariant: usize,
+        purpose: RunPurpose,
+    ) -> ViolationRate {
+        self.runs(case, purpose).map(|(_, run)| run.violated[invariant]).collect()
+    }
+
     /// Whether a case violates an invariant significantly more often than its baseline, both with the search
     /// seeds and with fresh ones.
     pub(crate) fn is_proven_cause(

@@ -7,13 +7,7 @@ use rumormill_coordinator::SpecialNodes;
 use rumormill_protocol::Random;
 use rumormill_scenario::{Direction, Fault, FaultKind, FaultSettings, NodeSelector, RecurrenceTiming};
 
-use crate::case::{FIRST_FAULT_AT, TestCase};
-
-/// The standard fault durations. Longer faults aren't always worse, so short ones are tried first.
-pub(crate) const FAULT_DURATIONS_SECONDS: [u64; 7] = [1, 2, 4, 8, 15, 30, 60];
-
-/// The durations of outages that outlast long timers.
-const LONG_SECONDS: [u64; 2] = [120, 300];
+use crate::case::{FAULT_DURATIONS_SECONDS, FIRST_FAULT_AT, LONG_SECONDS, TestCase};
 
 /// The durations of faults that target several nodes.
 const MULTI_NODE_SECONDS: [u64; 3] = [4, 15, 60];
@@ -69,11 +63,6 @@ pub fn fault_kinds() -> Vec<FaultKind> {
         FaultKind::JoinStorm,
         FaultKind::Crash,
     ]
-}
-
-/// All durations that a search tries, in ascending order.
-pub(crate) fn all_durations() -> impl DoubleEndedIterator<Item = Duration> {
-    FAULT_DURATIONS_SECONDS.into_iter().chain(LONG_SECONDS).map(Duration::from_secs)
 }
 
 /// A generator of test cases for one protocol.

@@ -17,7 +17,7 @@ use rumormill_scenario::ScenarioBuilder;
 use rumormill_sim::simulate_each;
 use tracing::{debug, info};
 
-use crate::{Invariant, case::TestCase, describe, evidence::ViolationRate};
+use crate::{Invariant, case::TestCase, describe};
 
 /// The size of the block of repetition numbers reserved for each case and [`RunPurpose`].
 const REPETITIONS_PER_PURPOSE: u64 = 1_000;
@@ -262,16 +262,6 @@ impl TrialRunner<'_> {
         let tested = self.tested.iter().find(|tested| tested.case == *case);
         let runs = tested.into_iter().flat_map(|tested| &tested.runs);
         runs.filter(move |(id, _)| id.purpose == purpose).map(|(id, run)| (*id, run))
-    }
-
-    /// How many of a case's runs for the given purpose violated an invariant.
-    pub(crate) fn violation_rate(
-        &self,
-        case: &TestCase,
-        invariant: usize,
-        purpose: RunPurpose,
-    ) -> ViolationRate {
-        self.runs(case, purpose).map(|(_, run)| run.violated[invariant]).collect()
     }
 
     /// The number of screening runs that a case still needs, or 0 if it is known to be invalid.

@@ -5,10 +5,7 @@ use std::time::Duration;
 use rumormill_coordinator::SpecialNodes;
 use rumormill_scenario::{Direction, Fault, FaultSettings, NodeSelector};
 
-use crate::{
-    case::{FIRST_FAULT_AT, TestCase},
-    fault_space::all_durations,
-};
+use crate::case::{FIRST_FAULT_AT, TestCase, all_durations};
 
 /// The smallest cluster in which a node can crash and the others can disagree about it.
 const MIN_NODES: usize = 3;

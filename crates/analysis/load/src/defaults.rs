@@ -8,6 +8,8 @@ use rumormill_scenario::{
     Values, key,
 };
 
+use crate::plan::{FIRST_RATE, REAL_TIME_LONG_STEP};
+
 /// The size of a value in bytes.
 const WRITE_BYTES: usize = 1_000;
 
@@ -24,12 +26,8 @@ const FULL_STATE_KEYS: usize = 400;
 const MIN_KEYS_PER_NODE: usize = 8;
 const MAX_KEYS_PER_NODE: usize = 1_024;
 
-/// The starting rate, in writes per second.
-pub(crate) const FIRST_RATE: f64 = 10.0;
-
 /// The duration of a long step. It is shorter in real time, where the user has to wait it out.
 const SIMULATED_LONG_STEP: Duration = Duration::from_secs(30);
-pub(crate) const REAL_TIME_LONG_STEP: Duration = Duration::from_secs(15);
 
 /// The simulated uplink rate. A faster link takes more writes to saturate, which slows the simulation.
 const SIMULATED_UPLINK: Rate = Rate { bits_per_second: Some(10_000_000) };

@@ -5,8 +5,7 @@ use std::time::Duration;
 use rumormill_results::{MetricGroup, Run, Statistic, Threshold, metric};
 
 use crate::{
-    defaults::FIRST_RATE,
-    plan::MIN_LATENCIES,
+    plan::{FIRST_RATE, MIN_LATENCIES},
     search::{NextStep, StepLength, rounded},
 };
 

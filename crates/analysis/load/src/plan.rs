@@ -5,10 +5,12 @@ use std::time::Duration;
 use rumormill_protocol::Error;
 use rumormill_scenario::{Case, Phases, Scenario, WriteStage};
 
-use crate::{
-    defaults::{FIRST_RATE, REAL_TIME_LONG_STEP},
-    search::{NextStep, StepLength},
-};
+use crate::search::{NextStep, StepLength};
+
+/// The starting rate, in writes per second.
+pub(crate) const FIRST_RATE: f64 = 10.0;
+
+pub(crate) const REAL_TIME_LONG_STEP: Duration = Duration::from_secs(15);
 
 /// The minimum warm-up per step. Within these bounds, the warm-up matches the convergence latency.
 const MIN_WARM_UP: Duration = Duration::from_secs(1);

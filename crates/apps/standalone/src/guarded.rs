@@ -7,14 +7,17 @@ use std::{
     sync::Arc,
 };
 
-use rumormill_node::{Body, Compression, Config, Hello, IdEncoding, Message, Node, Update, generation_of};
+use rumormill_node::{Body, Config, Hello, Message, Node, Update, generation_of};
 use rumormill_protocol::{
     Channel, Command, ConnectionEvent, DecodeError, Event, MessageCategory, NodeId, Output, Protocol,
     RejectReason, StartParams, Status, Time, View,
 };
 use tokio::sync::watch;
 
-use crate::readiness::{CatchUp, Ready};
+use crate::{
+    readiness::{CatchUp, Ready},
+    seeds::plain,
+};
 
 /// The log target through which the `rumormill-node` recipe follows writes.
 pub(crate) const WRITES_LOG: &str = "rumormill_standalone::writes";
@@ -223,9 +226,4 @@ impl GuardedNode {
 
 const fn send(to: NodeId, category: MessageCategory, body: Body) -> Output<Message> {
     Output::Send { to, channel: Channel::Stream, category, message: plain(body) }
-}
-
-/// Wraps a body in the encoding that every peer understands.
-pub(crate) const fn plain(body: Body) -> Message {
-    Message { id_encoding: IdEncoding::FullId, compression: Compression::None, body }
 }

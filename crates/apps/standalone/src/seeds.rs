@@ -9,7 +9,7 @@ use rumormill_net::{
     Credentials, FrameReader, frame, server_name,
     tls::real::{Authority, is_incompatible},
 };
-use rumormill_node::{Body, Hello, Message};
+use rumormill_node::{Body, Compression, Hello, IdEncoding, Message};
 use rumormill_protocol::{Contact, NodeId, Status, Wire};
 use tokio::{
     net::lookup_host,
@@ -17,7 +17,7 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use crate::{Options, guarded::plain};
+use crate::Options;
 
 /// Long enough for QUIC to retransmit the first packet once.
 pub(crate) const IDENTIFY_TIMEOUT: Duration = Duration::from_secs(2);
@@ -203,4 +203,9 @@ fn joining_hello() -> Vec<u8> {
     let mut bytes = Vec::new();
     plain(body).encode(&mut bytes);
     bytes
+}
+
+/// Wraps a body in the encoding that every peer understands.
+pub(crate) const fn plain(body: Body) -> Message {
+    Message { id_encoding: IdEncoding::FullId, compression: Compression::None, body }
 }

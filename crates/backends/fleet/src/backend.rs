@@ -8,15 +8,15 @@ use rumormill_coordinator::{
     Backend, DeliveryBatch, Progress, ResourceNeeds, Resources, Variant, cores, raise_descriptor_limit,
     usable_cores,
 };
-use rumormill_local::{Capacity, HostCapacityCheck, PortRange, SpareSockets, check_processes, threads};
+use rumormill_local::{Capacity, HostCapacityCheck, SpareSockets, check_processes, threads};
 use rumormill_protocol::{Error, ErrorKind};
 use rumormill_results::{Run, units};
 use rumormill_scenario::Case;
-use serde::{Deserialize, Serialize};
 
 use crate::{
-    AgentSpawner, FleetCluster, FleetSpec, Interface, Launcher, inputs, join_errors,
+    AgentSpawner, FleetCluster, FleetSpec, Launcher, inputs, join_errors,
     launcher::{AgentCommand, PodGuard},
+    message::HostOptions,
     random_number,
     upload::OwnExecutable,
 };
@@ -35,17 +35,6 @@ const SECONDS_PER_WRITE: f64 = 4e-6;
 const SECONDS_PER_DELIVERY: f64 = 1e-6;
 /// The same for a batched delivery, scaled by the speedup in `cargo bench --bench coordinator`.
 const SECONDS_PER_BATCHED_DELIVERY: f64 = 9e-8;
-
-/// The options that each agent applies to its host.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct HostOptions {
-    /// UDP ports for nodes and probes. `None` lets the kernel choose.
-    pub ports: Option<PortRange>,
-    /// The network that nodes use. Defaults to the one that leads to the coordinator.
-    pub interface: Option<Interface>,
-    /// Run even if the host is estimated to be too small.
-    pub force: bool,
-}
 
 /// The `fleet` backend, which distributes the nodes across agents.
 #[derive(Clone, Debug)]

@@ -13,7 +13,6 @@ mod start;
 use std::{
     collections::{BTreeMap, VecDeque},
     net::SocketAddr,
-    sync::{Mutex, MutexGuard, PoisonError},
     thread,
     time::{Duration, Instant},
 };
@@ -29,9 +28,8 @@ use rumormill_results::{ClockOffset, FleetResult, MachineUsage};
 use tracing::{debug, info};
 
 use crate::{
-    HostOptions,
     location::ProcessLocation,
-    message::{Query, QueryId, QueryResponse},
+    message::{HostOptions, Query, QueryId, QueryResponse},
 };
 
 /// Idle timeout after an interrupt. It can be short because even a busy agent answers pings.
@@ -86,11 +84,6 @@ impl WaitPolicy {
             (true, false) => Duration::ZERO,
         }
     }
-}
-
-/// Ignores poisoning, which only means that a thread panicked. The data stays valid.
-pub(crate) fn lock<T>(guarded: &Mutex<T>) -> MutexGuard<'_, T> {
-    guarded.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// A cluster whose nodes are split across agents in contiguous ranges of about equal size.

@@ -6,7 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use crate::cluster::lock;
+use crate::lock;
 
 /// The time at which the other end of a connection last sent something.
 #[derive(Clone, Debug)]

@@ -11,6 +11,7 @@
 
 use std::{
     hash::{BuildHasher, RandomState},
+    sync::{Mutex, MutexGuard, PoisonError},
     thread,
 };
 
@@ -33,12 +34,13 @@ mod pipe;
 mod upload;
 
 pub use agent::{AgentOptions, Interface, LaunchParams, LocalNodeHost, NodeHost, serve};
-pub use backend::{Fleet, HostOptions, Processes};
+pub use backend::{Fleet, Processes};
 pub use cluster::{FleetCluster, FleetSpec};
 pub use encoding::encode_report;
 pub use event_queue::EventQueue;
 pub use launcher::{Launcher, PodTemplate, Pods};
 pub use message::AgentSetup;
+pub use message::HostOptions;
 pub use pipe::{AgentPipe, AgentSpawner};
 
 /// Like [`thread::spawn`], but returns an error instead of panicking.
@@ -58,6 +60,11 @@ fn join_errors(errors: impl IntoIterator<Item = Error>) -> Error {
     let (messages, hints): (Vec<_>, Vec<_>) =
         errors.into_iter().map(|error| (error.message, error.hints)).unzip();
     Error::failed(messages.join("; ")).with_hints(distinct(hints.concat()))
+}
+
+/// Ignores poisoning, which only means that a thread panicked. The data stays valid.
+pub(crate) fn lock<T>(guarded: &Mutex<T>) -> MutexGuard<'_, T> {
+    guarded.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]

@@ -5,13 +5,14 @@
 use std::net::SocketAddr;
 
 use rumormill_coordinator::{StateQuery, StateReport, TransportSetup};
+use rumormill_local::PortRange;
 use rumormill_net::tls::real::ClusterKey;
 use rumormill_protocol::{Error, IpVersion, NodeId, Time};
 use rumormill_results::{HostEnvironment, MachineUsage};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    HostOptions,
+    Interface,
     clock::OffsetEstimate,
     encoding::{EncodedActions, EncodedInspections, EncodedSnapshot},
     location::ProcessLocation,
@@ -194,4 +195,15 @@ pub(crate) enum Reply {
     Failed(Error),
     /// The host failed the capacity check with this error.
     Rejected(Error),
+}
+
+/// The options that each agent applies to its host.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HostOptions {
+    /// UDP ports for nodes and probes. `None` lets the kernel choose.
+    pub ports: Option<PortRange>,
+    /// The network that nodes use. Defaults to the one that leads to the coordinator.
+    pub interface: Option<Interface>,
+    /// Run even if the host is estimated to be too small.
+    pub force: bool,
 }

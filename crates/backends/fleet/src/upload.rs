@@ -19,7 +19,7 @@ use ring::digest::{Context, SHA256};
 use rumormill_protocol::Error;
 use tracing::info;
 
-use crate::{cluster::lock, frame};
+use crate::{frame, lock};
 
 const SCRIPT: &str = include_str!("upload.sh");
 

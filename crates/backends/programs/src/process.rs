@@ -20,7 +20,10 @@ use nix::{
 };
 use tracing::{debug, trace};
 
-use crate::{host::VirtualHost, sandbox::ROLE_ENV_VAR};
+use crate::host::VirtualHost;
+
+/// The environment variable that tells a process of the sandbox its role.
+pub(crate) const ROLE_ENV_VAR: &str = "RUMORMILL_SANDBOX_ROLE";
 
 /// How long to wait for the first byte of a TCP response.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);

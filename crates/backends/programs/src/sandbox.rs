@@ -34,11 +34,10 @@ use tracing::debug;
 
 use crate::{
     host::{VirtualHost, permission_error},
+    process::ROLE_ENV_VAR,
     spec::{RENO, never_interrupted},
 };
 
-/// The environment variable that tells a process of the sandbox its role.
-pub(crate) const ROLE_ENV_VAR: &str = "RUMORMILL_SANDBOX_ROLE";
 const INIT: &str = "init";
 const COORDINATOR: &str = "coordinator";
 

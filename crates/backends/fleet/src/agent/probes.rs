@@ -19,7 +19,7 @@ use serde::{Deserialize, Serialize};
 use super::{AgentClock, REPORT_INTERVAL_NS};
 use crate::{
     clock::{OffsetEstimate, OffsetEstimator},
-    cluster::lock,
+    lock,
     message::{PathError, ProbeAddresses, ProbePlan},
     spawn,
 };

@@ -15,12 +15,13 @@ use rumormill_coordinator::MAX_OUTAGE;
 use rumormill_protocol::Error;
 use tracing::debug;
 
-use super::{FleetSpec, WaitPolicy, lock};
+use super::{FleetSpec, WaitPolicy};
 use crate::{
     AgentPipe,
     clock::OffsetEstimator,
     frame,
     last_input::LastInput,
+    lock,
     message::{AgentRequest, Reply},
     pipe::AgentProcess,
     spawn,

@@ -3,6 +3,7 @@
 use serde_json::{Value, json};
 
 use super::{AgentCommand, PodTemplate, command};
+use crate::launcher::pod_template::CONTAINER;
 
 /// The pods' user ID. Must match the Containerfile.
 const USER: u32 = 65_532;
@@ -13,9 +14,6 @@ const DEFAULT_MEMORY: &str = "2Gi";
 
 /// kubectl waits this much longer for a pod than the coordinator.
 const TIMEOUT_MARGIN_SECONDS: u64 = 10;
-
-/// The name of the agent's container.
-pub(super) const CONTAINER: &str = "agent";
 
 /// The label whose value is the name of the run.
 pub(super) const RUN_LABEL: &str = "app.kubernetes.io/instance";

@@ -5,7 +5,10 @@ use std::str::FromStr;
 use rumormill_protocol::Error;
 use serde_json::{Map, Value, json};
 
-use super::{kubernetes::CONTAINER, yaml::yaml_as_json};
+use super::yaml::yaml_as_json;
+
+/// The name of the agent's container.
+pub(super) const CONTAINER: &str = "agent";
 
 /// A partial pod manifest in YAML or JSON. It is applied as a JSON merge patch (RFC 7386), except that
 /// containers are merged by name.
