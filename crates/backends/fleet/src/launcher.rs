@@ -25,7 +25,6 @@ use crate::{
 mod kubernetes;
 mod pod_run;
 mod pod_template;
-mod yaml;
 
 pub use kubernetes::Pods;
 pub(crate) use pod_run::PodGuard;
@@ -196,17 +195,7 @@ impl Display for AgentCommand {
 
 /// Creates a command line for a shell.
 fn line<'a>(words: impl IntoIterator<Item = &'a str>) -> String {
-    words.into_iter().map(quoted).collect::<Vec<_>>().join(" ")
-}
-
-/// Quotes a word for a shell.
-fn quoted(word: &str) -> String {
-    let needs_quotes =
-        word.contains(|letter: char| !letter.is_ascii_alphanumeric() && !"-_./:@%+=,".contains(letter));
-    if !word.is_empty() && !needs_quotes {
-        return word.to_owned();
-    }
-    format!("'{}'", word.replace('\'', r"'\''"))
+    shlex::Quoter::new().allow_nul(true).join(words).expect("only NUL can make quoting fail")
 }
 
 #[cfg(test)]

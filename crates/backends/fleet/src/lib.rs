@@ -39,8 +39,7 @@ pub use cluster::{FleetCluster, FleetSpec};
 pub use encoding::encode_report;
 pub use event_queue::EventQueue;
 pub use launcher::{Launcher, PodTemplate, Pods};
-pub use message::AgentSetup;
-pub use message::HostOptions;
+pub use message::{AgentSetup, HostOptions};
 pub use pipe::{AgentPipe, AgentSpawner};
 
 /// Like [`thread::spawn`], but returns an error instead of panicking.

@@ -25,7 +25,9 @@ impl WriteTemplate {
         let name = format!("w{}x{}", dot.writer.0, dot.counter);
         let payload = match str::from_utf8(value) {
             Ok(text) if can_pass_unchanged(command, value) && is_tcp(command) => text.to_owned(),
-            Ok(text) if can_pass_unchanged(command, value) => format!("'{}'", text.replace('\'', r"'\''")),
+            Ok(text) if can_pass_unchanged(command, value) => {
+                shlex::try_quote(text).expect("a line has no NUL").into_owned()
+            }
             _ => to_letters(value.get(name.len()..).unwrap_or_default()),
         };
         Self { key, name, payload, body: value.into() }

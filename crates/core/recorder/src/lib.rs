@@ -4,7 +4,6 @@
 //! what it observes to one `collector` per group of metrics. At the end, these write their values into a
 //! [`Run`](rumormill_results::Run), and `validity` decides whether it can be trusted.
 
-mod bits;
 mod collector;
 mod input;
 mod recorder;

@@ -18,10 +18,9 @@ use node::{LibraryConfig, LibraryNode};
 pub use process::Purpose;
 use process::{Adapter, Greeting};
 use rumormill_protocol::{
-    AnySpec, Configs, Declaration, Footprint, MakeNode, NodeSetup, PoolConfig, Protocol, Settings, Subject,
-    SubjectKind, make_nodes,
+    AnySpec, Configs, Declaration, Error, Footprint, MakeNode, NodeSetup, PoolConfig, Protocol, Settings,
+    Subject, SubjectKind, make_nodes, settings::Interval,
 };
-use rumormill_protocol::{Error, settings::Interval};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use smart_default::SmartDefault;

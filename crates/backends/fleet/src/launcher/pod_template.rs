@@ -5,8 +5,6 @@ use std::str::FromStr;
 use rumormill_protocol::Error;
 use serde_json::{Map, Value, json};
 
-use super::yaml::yaml_as_json;
-
 /// The name of the agent's container.
 pub(super) const CONTAINER: &str = "agent";
 
@@ -24,9 +22,7 @@ impl FromStr for PodTemplate {
     type Err = Error;
 
     fn from_str(text: &str) -> Result<Self, Error> {
-        yaml_as_json(text)
-            .map_err(|error| Error::input(format!("invalid YAML or JSON: {error:#}")))?
-            .try_into()
+        yaml_as_json(text)?.try_into()
     }
 }
 
@@ -104,8 +100,17 @@ fn merge(target: &mut Value, patch: &Map<String, Value>) {
     *target = keys.into();
 }
 
+/// Parses one YAML or JSON document. The parser's default budget limits nesting and the expansion of aliases.
+fn yaml_as_json(text: &str) -> Result<Value, Error> {
+    let options = serde_saphyr::options! { strict_booleans: true, with_snippet: false };
+    serde_saphyr::from_str_with_options(text, options)
+        .map_err(|error| Error::input(format!("invalid YAML or JSON: {error}")))
+}
+
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
 
     #[test]
@@ -124,5 +129,39 @@ mod tests {
 
         assert!(PodTemplate::try_from(json!(["a"])).is_err());
         assert!(PodTemplate::try_from(json!({"spec": {"nodeSelector": {"pool": "a"}}})).is_ok());
+    }
+
+    /// See yaml.org/type/merge.html.
+    #[test]
+    fn own_keys_win_over_merged_ones_and_earlier_merges_over_later_ones() {
+        let text = "- &a {x: 1, y: 1}\n- &b {y: 2, z: 2}\n- <<: [*a, *b]\n  x: 3\n";
+        assert_eq!(yaml_as_json(text).expect("valid YAML")[2], json!({"x": 3, "y": 1, "z": 2}));
+    }
+
+    #[test]
+    fn only_unquoted_scalars_become_numbers_and_booleans() {
+        let json = yaml_as_json("a: [1, 0.5, '1', 100m, true, \"true\", ~, '']\nb:\n").expect("valid YAML");
+        assert_eq!(json, json!({"a": [1, 0.5, "1", "100m", true, "true", null, ""], "b": null}));
+    }
+
+    #[test]
+    fn there_must_be_exactly_one_document() {
+        assert!("".parse::<PodTemplate>().is_err());
+        assert!(yaml_as_json("a: 1\n---\nb: 2").is_err());
+    }
+
+    #[test]
+    fn alias_bombs_and_deep_nesting_are_rejected() {
+        let mut wide = format!("a0: &a0 {}\n", "x".repeat(100_000));
+        let mut deep = "a0: &a0 x\n".to_owned();
+        for level in 1..100 {
+            let alias = format!("*a{}", level - 1);
+            wide += &format!("a{level}: &a{level} [{alias}, {alias}]\n");
+            deep += &format!("a{level}: &a{level} [{alias}]\n");
+        }
+
+        for text in [&wide, &deep, &"- ".repeat(10_000), "&a [*a]"] {
+            assert!(yaml_as_json(text).is_err());
+        }
     }
 }

@@ -12,9 +12,11 @@ use rumormill_net::{NetworkConfig, frame, server_name, tls::real::Authority};
 use rumormill_protocol::{Command, ConnectionEvent, Event, IpVersion, MessageCategory, NodeId, Status, Time};
 use rumormill_scenario::Clock;
 
-use crate::chatter::{BUSY, Heartbeat, Input, InputLog, NEIGHBORS};
-use crate::outsider;
-use crate::support::{CLOCKS, command_all, is_heartbeat, launch, run_until, snapshot, spec, warm};
+use crate::{
+    chatter::{BUSY, Heartbeat, Input, InputLog, NEIGHBORS},
+    outsider,
+    support::{CLOCKS, command_all, is_heartbeat, launch, run_until, snapshot, spec, warm},
+};
 
 #[test]
 fn ten_nodes_boot_and_exchange_messages() {

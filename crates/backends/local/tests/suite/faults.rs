@@ -13,8 +13,10 @@ use rumormill_net::{NetworkConfig, TrafficCounters};
 use rumormill_protocol::{Command, ConnectionEvent, IpVersion, NodeId, WarmBoot};
 use rumormill_scenario::Clock;
 
-use crate::chatter::{Heartbeat, Input, InputLog, NEIGHBORS};
-use crate::support::{CLOCKS, command_all, is_heartbeat, launch, launch_on, run_until, snapshot, warm};
+use crate::{
+    chatter::{Heartbeat, Input, InputLog, NEIGHBORS},
+    support::{CLOCKS, command_all, is_heartbeat, launch, launch_on, run_until, snapshot, warm},
+};
 
 const ZERO: NodeId = NodeId(0);
 

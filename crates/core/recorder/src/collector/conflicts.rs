@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use fixedbitset::FixedBitSet;
 use rumormill_protocol::{Dot, Event, Key, NodeId, Time, is_multi_writer};
 use rumormill_results::{Run, metric};
 
 use crate::{
-    bits::BitSet,
     collector::{Collector, End, Observation},
     truth::{Generations, GroundTruth},
 };
@@ -23,11 +23,11 @@ pub(crate) struct ConflictsCollector {
     numbers: BTreeMap<Dot, usize>,
     writes: Vec<Option<Write>>,
     /// The writes that each node has issued or applied since it started.
-    known_by_node: Vec<BitSet>,
+    known_by_node: Vec<FixedBitSet>,
     /// Restarted nodes that lost their writes and have not written since.
     restarted: BTreeSet<NodeId>,
     /// Writes that a restarted writer didn't recover before writing again. All nodes drop them.
-    disowned_writes: BitSet,
+    disowned_writes: FixedBitSet,
     reported_pairs: BTreeSet<(Dot, Dot)>,
     /// The index of each writer's last write to each key.
     last_writes: BTreeMap<(NodeId, Key), usize>,
@@ -43,7 +43,7 @@ struct Write {
     /// Whether it belongs to the measured phase.
     counts: bool,
     /// Writes that the writer had applied before.
-    seen_writes: BitSet,
+    seen_writes: FixedBitSet,
 }
 
 /// Pairs of writes to the same key.
@@ -104,9 +104,9 @@ impl ConflictsCollector {
             is_enabled,
             numbers: BTreeMap::new(),
             writes: Vec::new(),
-            known_by_node: vec![BitSet::default(); nodes],
+            known_by_node: vec![FixedBitSet::default(); nodes],
             restarted: BTreeSet::new(),
-            disowned_writes: BitSet::default(),
+            disowned_writes: FixedBitSet::default(),
             reported_pairs: BTreeSet::new(),
             last_writes: BTreeMap::new(),
             blind_overwrites: 0,
@@ -122,7 +122,7 @@ impl ConflictsCollector {
 
     fn record_applied(&mut self, node: NodeId, dot: Dot) {
         let number = self.intern(dot);
-        self.known_by_node[node.index()].insert(number);
+        self.known_by_node[node.index()].grow_and_insert(number);
     }
 
     /// On a node's first write after a restart, discards the earlier writes that it didn't recover.
@@ -136,7 +136,7 @@ impl ConflictsCollector {
         let known = &self.known_by_node[node.index()];
         let not_restored = self.numbers.range(first..=last).filter(|(_, number)| !known.contains(**number));
         for (_, &number) in not_restored {
-            self.disowned_writes.insert(number);
+            self.disowned_writes.grow_and_insert(number);
         }
     }
 
@@ -147,24 +147,25 @@ impl ConflictsCollector {
         self.blind_overwrites += u64::from(previous.is_some_and(|previous| !known.contains(previous)));
 
         self.writes[number] = Some(Write { at, key, dot, counts, seen_writes: known.clone() });
-        known.insert(number);
+        known.grow_and_insert(number);
     }
 
     /// A node restarted without its data.
     fn record_data_loss(&mut self, node: NodeId) {
-        self.known_by_node[node.index()] = BitSet::default();
+        self.known_by_node[node.index()] = FixedBitSet::default();
         self.restarted.insert(node);
     }
 
     /// Writes that live nodes have at the end, without dropped ones.
-    fn held_writes(&self, generations: &Generations) -> BitSet {
-        let mut held = BitSet::default();
+    fn held_writes(&self, generations: &Generations) -> FixedBitSet {
+        let mut held = FixedBitSet::default();
         let nodes =
             (0u32..).map(NodeId).zip(&self.known_by_node).filter(|(node, _)| generations.is_up_now(*node));
         for (_, known) in nodes {
             held.union_with(known);
         }
-        held.difference(&self.disowned_writes)
+        held.difference_with(&self.disowned_writes);
+        held
     }
 
     fn report(&self, generations: &Generations) -> PairCounts {
@@ -190,13 +191,13 @@ impl ConflictsCollector {
 
     /// Compares the conflicts of one key with the reported ones. Writes must be in causal order. Returns the
     /// number of reported conflicts of this key.
-    fn classify(&self, writes: &[(usize, &Write)], held: &BitSet, report: &mut PairCounts) -> usize {
+    fn classify(&self, writes: &[(usize, &Write)], held: &FixedBitSet, report: &mut PairCounts) -> usize {
         let histories = histories(writes);
         let positions: BTreeMap<Dot, usize> =
             writes.iter().enumerate().map(|(index, (_, write))| (write.dot, index)).collect();
 
         // A reported conflict also covers the earlier writes that only one of its two sides had seen.
-        let mut covered = vec![BitSet::default(); writes.len()];
+        let mut covered = vec![FixedBitSet::default(); writes.len()];
         let mut classified = 0;
         for (first, second) in &self.reported_pairs {
             let Some((&first, &second)) = positions.get(first).zip(positions.get(second)) else { continue };
@@ -206,24 +207,26 @@ impl ConflictsCollector {
                 continue;
             }
 
-            let left = histories[first].difference(&histories[second]);
-            let right = histories[second].difference(&histories[first]);
-            for write in left.iter() {
+            let mut left = histories[first].clone();
+            left.difference_with(&histories[second]);
+            let mut right = histories[second].clone();
+            right.difference_with(&histories[first]);
+            for write in left.ones() {
                 covered[write].union_with(&right);
             }
-            for write in right.iter() {
+            for write in right.ones() {
                 covered[write].union_with(&left);
             }
         }
 
         // The writes that live nodes have at the end, and all writes that those had seen.
-        let mut surviving = BitSet::default();
+        let mut surviving = FixedBitSet::default();
         let held_positions = (0..writes.len()).filter(|&index| held.contains(writes[index].0));
         for index in held_positions {
             surviving.union_with(&histories[index]);
         }
 
-        let counted: Vec<usize> = surviving.iter().filter(|&index| writes[index].1.counts).collect();
+        let counted: Vec<usize> = surviving.ones().filter(|&index| writes[index].1.counts).collect();
 
         for (position, &second) in counted.iter().enumerate() {
             for &first in
@@ -238,7 +241,7 @@ impl ConflictsCollector {
 }
 
 /// Whether neither write had seen the other.
-fn are_concurrent(histories: &[BitSet], first: usize, second: usize) -> bool {
+fn are_concurrent(histories: &[FixedBitSet], first: usize, second: usize) -> bool {
     !histories[first.max(second)].contains(first.min(second))
 }
 
@@ -267,16 +270,16 @@ fn in_causal_order<'a>(writes: &[(usize, &'a Write)]) -> Vec<(usize, &'a Write)>
 }
 
 /// Computes each write's causal history: the write itself and everything it transitively depends on.
-fn histories(writes: &[(usize, &Write)]) -> Vec<BitSet> {
-    let mut histories: Vec<BitSet> = Vec::with_capacity(writes.len());
+fn histories(writes: &[(usize, &Write)]) -> Vec<FixedBitSet> {
+    let mut histories: Vec<FixedBitSet> = Vec::with_capacity(writes.len());
     for (index, (_, write)) in writes.iter().enumerate() {
-        let mut history = BitSet::default();
+        let mut history = FixedBitSet::default();
         for earlier in (0..index).rev() {
             if write.seen_writes.contains(writes[earlier].0) && !history.contains(earlier) {
                 history.union_with(&histories[earlier]);
             }
         }
-        history.insert(index);
+        history.grow_and_insert(index);
         histories.push(history);
     }
     histories

@@ -10,10 +10,10 @@ use std::{
     time::Duration,
 };
 
+use fixedbitset::FixedBitSet;
 use rumormill_protocol::{Dot, Key, NodeId, NodeSet, RejectReason, Time, is_multi_writer};
 
 use super::receivers::Receivers;
-use crate::bits::BitSet;
 use forgotten::ForgottenWrites;
 pub(crate) use reach::WriteCoverage;
 
@@ -98,7 +98,7 @@ impl Spread {
     fn add(&mut self, writer: NodeId, write: &OpenWrite, receivers: &Receivers, reported: &mut [bool]) {
         reported.fill(false);
         // No node restarts during the warm-up, so node IDs are also receiver indices.
-        for index in write.early_receivers.iter() {
+        for index in write.early_receivers.ones() {
             self.received_at[index] = Some(Time::ZERO);
             reported[index] = true;
         }
@@ -138,7 +138,7 @@ struct OpenWrite {
     /// Number of nodes that applied it.
     count: usize,
     /// IDs of the nodes that applied it during the warm-up.
-    early_receivers: BitSet,
+    early_receivers: FixedBitSet,
     /// The arrivals after the warm-up. Excludes nodes that got a later write of the same writer first.
     arrivals: Vec<(NodeId, Time)>,
     /// Whether a live node had it at the end.
@@ -353,7 +353,7 @@ impl Writes {
 
         let early_count = arrivals.iter().take_while(|&&(_, at)| at < self.counted_period.start).count();
         for (node, _) in &arrivals[..early_count] {
-            write.early_receivers.insert(node.index());
+            write.early_receivers.grow_and_insert(node.index());
         }
         // An agent can name any write, so only those that were requested get room in advance.
         // Growing step by step would be a large part of the cost of a delivery.

@@ -7,14 +7,25 @@ use super::error::FileProblem;
 /// A sanity limit for parsed numbers, in seconds or bytes per second. No cluster sends a petabyte per second.
 pub(crate) const MAX_NUMBER: f64 = 1e15;
 
-/// Formats a field, with quotes if necessary. Control characters are escaped. An apostrophe in front of `=`,
-/// `+`, `-`, `@` or a tab prevents spreadsheets from running the text as a formula.
-pub fn field(text: &str) -> String {
+/// Escapes control characters. An apostrophe in front of `=`, `+`, `-`, `@` or a tab prevents spreadsheets from
+/// running the text as a formula.
+fn field(text: &str) -> String {
     let mut text = printable_lines(text);
     if text.starts_with(['=', '+', '-', '@', '\t']) && text.parse::<f64>().is_err() {
         text.insert(0, '\'');
     }
-    if text.contains([',', '"', '\n', '\r']) { format!("\"{}\"", text.replace('"', "\"\"")) } else { text }
+    text
+}
+
+/// Renders records of equal length.
+pub(crate) fn write<R: IntoIterator<Item: AsRef<str>>>(records: impl IntoIterator<Item = R>) -> String {
+    let mut writer = csv::Writer::from_writer(Vec::new());
+    for record in records {
+        writer
+            .write_record(record.into_iter().map(|text| field(text.as_ref())))
+            .expect("the lengths are equal");
+    }
+    String::from_utf8_lossy(&writer.into_inner().expect("writing to memory can't fail")).into_owned()
 }
 
 /// The fields of one line, each with the name of its column.
@@ -37,18 +48,14 @@ pub(crate) fn table(lines: impl Iterator<Item = Line>) -> Option<String> {
     let lines: Vec<_> = lines.map(|line| line.0).collect();
     let first = lines.first()?;
     let text = |line: &[(String, String)], index: usize| {
-        line.get(index).map_or(String::new(), |(_, text)| field(text))
+        line.get(index).map_or(String::new(), |(_, text)| text.clone())
     };
     let used: Vec<_> =
         (0..first.len()).filter(|&index| lines.iter().any(|line| !text(line, index).is_empty())).collect();
 
-    let head: Vec<_> = used.iter().map(|&index| field(&first[index].0)).collect();
-    let mut table = head.join(",") + "\n";
-    for line in &lines {
-        let fields: Vec<_> = used.iter().map(|&index| text(line, index)).collect();
-        table += &(fields.join(",") + "\n");
-    }
-    Some(table)
+    let head: Vec<_> = used.iter().map(|&index| first[index].0.clone()).collect();
+    let records = lines.iter().map(|line| used.iter().map(|&index| text(line, index)).collect());
+    Some(write([head].into_iter().chain(records)))
 }
 
 /// Parses a table into rows of fields. The first row is the header.
@@ -79,8 +86,7 @@ mod tests {
     #[test]
     fn written_fields_round_trip() {
         let fields = ["plain", "a,b", "say \"so\"", "two\nlines", "-1.5", ""];
-        let line: Vec<_> = fields.map(field).into();
-        let text = format!("1,2,3,4,5,6\r\n{}\r\n", line.join(","));
+        let text = format!("1,2,3,4,5,6\r\n{}", write([fields]));
         assert_eq!(rows(&text).expect("serialized output should parse")[1], fields);
     }
 

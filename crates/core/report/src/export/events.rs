@@ -5,22 +5,20 @@
 
 use rumormill_results::{Run, StatusChange};
 
-use super::csv::field;
-
-const HEADER: &str = "variant,time_s,node,status,member\n";
+use super::csv;
 
 pub(crate) fn write(run: &Run) -> String {
-    let mut table = HEADER.to_owned();
-    let name = field(&run.labels.variant);
+    let mut records = vec![["variant", "time_s", "node", "status", "member"].map(str::to_owned)];
+    let name = &run.labels.variant;
     let status_changes = &run.recording.status_changes;
 
     for StatusChange { at_us, node, status, member } in &status_changes.changes {
-        let seconds = at_us / 1_000_000;
-        let rest_us = at_us % 1_000_000;
-        table += &format!("{name},{seconds}.{rest_us:06},{node},{status},{member}\n");
+        let time = format!("{}.{:06}", at_us / 1_000_000, at_us % 1_000_000);
+        records.push([name.clone(), time, node.to_string(), status.to_string(), member.to_string()]);
     }
     if status_changes.omitted > 0 {
-        table += &format!("{name},,,{} later events omitted,\n", status_changes.omitted);
+        let note = format!("{} later events omitted", status_changes.omitted);
+        records.push([name, "", "", &note, ""].map(str::to_owned));
     }
-    table
+    csv::write(records)
 }

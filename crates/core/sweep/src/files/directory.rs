@@ -4,13 +4,13 @@ use std::{
     fs::{self, File},
     io::{self, ErrorKind, Write},
     path::{Path, PathBuf},
-    process,
     time::SystemTime,
 };
 
 use rumormill_coordinator::Lock;
 use rumormill_protocol::Error;
 use rumormill_report::Export;
+use tempfile::NamedTempFile;
 
 use super::{
     confined,
@@ -68,7 +68,7 @@ impl RunDirectory {
             }
         };
 
-        directory.try_writing().map_err(|error| {
+        temporary_file(&directory.path).map_err(|error| {
             user_path_error(&format!("failed to write to {}", directory.path.display()), &error)
         })?;
         Ok(directory)
@@ -193,12 +193,6 @@ impl RunDirectory {
         moved.map_err(|error| failed(&what, &error))
     }
 
-    fn try_writing(&self) -> io::Result<()> {
-        let trial = temporary_path(&self.path);
-        recreate(&trial)?;
-        fs::remove_file(&trial)
-    }
-
     /// The path of the directory.
     pub fn path(&self) -> &Path {
         &self.path
@@ -213,7 +207,7 @@ impl RunDirectory {
         let folder = path.parent().filter(|folder| *folder != self.path);
         confined::safe_join(&self.path, name)
             .and_then(|_| folder.map_or(Ok(()), fs::create_dir_all))
-            .and_then(|()| write_through(&temporary_path(&self.path), &path, content))
+            .and_then(|()| write_through(&self.path, &path, content))
             .map_err(|error| failed(&format!("failed to write {}", path.display()), &error))
     }
 
@@ -236,29 +230,19 @@ pub fn write(path: &Path, content: &[u8]) -> io::Result<()> {
         return fs::write(path, content);
     }
 
-    write_through(&temporary_path(&path.with_file_name("")), path, content)
+    write_through(&path.with_file_name(""), path, content)
 }
 
-fn write_through(temporary: &Path, path: &Path, content: &[u8]) -> io::Result<()> {
-    let written = recreate(temporary)
-        .and_then(|mut file| file.write_all(content).and_then(|()| file.sync_all()))
-        .and_then(|()| fs::rename(temporary, path));
-    if written.is_err() {
-        // Report the first error, not one from the cleanup.
-        let _ = fs::remove_file(temporary);
-    }
-    written
+fn write_through(scratch_dir: &Path, path: &Path, content: &[u8]) -> io::Result<()> {
+    let mut file = temporary_file(scratch_dir)?;
+    file.as_file_mut().write_all(content)?;
+    file.as_file().sync_all()?;
+    Ok(file.into_temp_path().persist(path)?)
 }
 
-/// Creates a file, replacing rather than following any symlink at `path`.
-fn recreate(path: &Path) -> io::Result<File> {
-    // Usually there is nothing to remove.
-    let _ = fs::remove_file(path);
-    File::create_new(path)
-}
-
-fn temporary_path(directory: &Path) -> PathBuf {
-    directory.join(format!("{TEMPORARY}{}", process::id()))
+/// Unlike most temporary files, this one has the usual permissions.
+fn temporary_file(directory: &Path) -> io::Result<NamedTempFile> {
+    tempfile::Builder::new().prefix(TEMPORARY).make_in(directory, |path| File::create_new(path))
 }
 
 fn creation_error(path: &Path, error: &io::Error) -> Error {

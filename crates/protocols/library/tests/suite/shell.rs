@@ -3,8 +3,7 @@
 use std::sync::Arc;
 
 use expect_test::expect;
-use rumormill_coordinator::Variant;
-use rumormill_coordinator::{Interrupted, NoProgress, Registry};
+use rumormill_coordinator::{Interrupted, NoProgress, Registry, Variant};
 use rumormill_protocol::{Error, ErrorKind};
 use rumormill_results::{AnomalyKind, Metric, NotChecked, Run, metric};
 
