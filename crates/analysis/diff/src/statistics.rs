@@ -1,7 +1,6 @@
 //! The statistical tests behind a finding. All functions are pure.
 
 mod multiple_tests;
-mod student;
 mod t_test;
 
 pub(crate) use multiple_tests::benjamini_hochberg;

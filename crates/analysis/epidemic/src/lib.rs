@@ -6,7 +6,6 @@
 
 mod bits;
 mod clocks;
-mod interest;
 mod population;
 mod rules;
 mod settings;

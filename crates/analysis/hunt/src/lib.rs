@@ -16,7 +16,6 @@ mod describe;
 mod evidence;
 mod fault_space;
 mod finding;
-mod fisher;
 mod invariant;
 mod plan;
 mod report;

@@ -1,15 +1,17 @@
 //! Turns the options of `run`, `compare` and `load` into a matrix, and binds its cases to their backends.
 
-mod unread_axes;
-
-use std::{collections::BTreeMap, path::Path};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::Path,
+};
 
 use clap::Args;
 use rumormill_coordinator::{Registry, Variant, comparison};
 use rumormill_library::LIBRARY;
+use rumormill_node::SyncStrategy;
 use rumormill_protocol::{Error, SubjectKind};
-use rumormill_results::{Metric, Point, Threshold, check_selector, metric};
-use rumormill_scenario::{Boot, Case, Clock, Matrix, ScenarioBuilder, Values, key};
+use rumormill_results::{Metric, Point, Threshold, check_selector, format::distinct, metric, text::list};
+use rumormill_scenario::{Boot, Case, Clock, Matrix, ScenarioBuilder, Values, is_used, key};
 
 use crate::{
     backends::{self, fleet::FleetOptions, programs},
@@ -117,7 +119,7 @@ impl CaseOptions {
         comparison::check(&variants)?;
 
         let mut unused: Vec<_> = variants.iter().map(|variant| variant.unused_settings(registry)).collect();
-        unread_axes::reject(&variants, &unused, registry)?;
+        reject(&variants, &unused, registry)?;
         for keys in &mut unused {
             keys.retain(|key| !defaulted_keys.contains(&key.as_str()));
         }
@@ -219,4 +221,43 @@ fn library_name(command: &str) -> String {
     };
     let file = (0..words.len()).rfind(is_operand).map_or(LIBRARY, |index| words[index]);
     Path::new(file).file_stem().map_or_else(|| file.to_owned(), |stem| stem.to_string_lossy().into_owned())
+}
+
+/// `unused` has the unused settings of each variant.
+fn reject(variants: &[Variant], unused: &[Vec<String>], registry: &Registry) -> Result<(), Error> {
+    for key in distinct(variants.iter().flat_map(|variant| variant.point.pairs().map(|(key, _)| key))) {
+        let cases = variants.iter().zip(unused).filter(|(variant, _)| !variant.point.value(key).is_empty());
+        let (ignoring, others): (Vec<_>, Vec<_>) = cases.partition(|(variant, unused)| {
+            unused.iter().any(|other| other == key) || !is_used(&variant.case, key)
+        });
+
+        // A default is never listed as unused, so one value proves nothing.
+        let values: BTreeSet<_> = others.iter().map(|(variant, _)| variant.point.value(key)).collect();
+        if let Some((example, _)) = ignoring.first()
+            && values.len() <= 1
+        {
+            let names = list(&distinct(ignoring.iter().map(|(variant, _)| variant.name.clone())));
+            let problem =
+                format!("cannot sweep `{key}`, because it has no effect on {names} in this scenario");
+            return Err(Error::input(problem).hint(hint(key, example, registry)));
+        }
+    }
+    Ok(())
+}
+
+fn hint(key: &str, variant: &Variant, registry: &Registry) -> String {
+    let reads_key = |strategy: &SyncStrategy| {
+        let mut builder = registry.builder();
+        builder.overlay(&variant.case.to_toml()).ok()?;
+        builder.assign(key::SYNC, strategy.name()).ok()?;
+        let changed = Variant { case: builder.finish().ok()?, ..variant.clone() };
+        Some(!changed.unused_settings(registry).iter().any(|unused| unused == key))
+    };
+
+    let has_strategy = key.starts_with("node.") && variant.case.subject().sync.is_some();
+    let readers = SyncStrategy::all().filter(|strategy| has_strategy && reads_key(strategy) == Some(true));
+    match &Vec::from_iter(readers.map(|strategy| strategy.to_string()))[..] {
+        [] => format!("pass a single value, or see `rumormill keys {key}` for when it applies"),
+        readers => format!("it is read by {}, so try `--sync {}`", list(readers), readers.join(",")),
+    }
 }

@@ -1,6 +1,5 @@
 //! The coordinator, which presents all agents to the harness as a single [`Cluster`].
 
-mod agent_failure;
 mod connection;
 mod launch;
 mod link;

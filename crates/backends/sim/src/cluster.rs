@@ -23,8 +23,7 @@ use crate::{
     shard::{Shard, merge_by_node_id},
     simulated::SimTransport,
     sockets::SocketNode,
-    threads::for_each_shard_in_parallel,
-    windows::{self, ThreadTimes},
+    windows::{self, ThreadTimes, for_each_shard_in_parallel},
 };
 
 /// Maximum cluster size, limited by the simulated address space.

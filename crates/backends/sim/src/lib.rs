@@ -44,7 +44,6 @@ mod simulate;
 mod simulated;
 mod sockets;
 mod tcp;
-mod threads;
 mod wheel;
 mod windows;
 

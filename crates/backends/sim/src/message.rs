@@ -5,7 +5,6 @@
 mod connection_state;
 mod connections;
 mod cost;
-mod dedup;
 mod flight;
 mod node;
 mod sending;

@@ -7,6 +7,7 @@
 //! depend on how far ahead each shard is.
 
 use std::{
+    panic::resume_unwind,
     sync::{
         Condvar, Mutex, PoisonError,
         atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering},
@@ -15,9 +16,10 @@ use std::{
     time::{Duration, Instant},
 };
 
+use rumormill_coordinator::thread_cpu_time;
 use rumormill_protocol::Time;
 
-use crate::{shard::Shard, simulated::SimTransport, threads::for_each_shard_in_parallel, wheel::QueuedEvent};
+use crate::{shard::Shard, simulated::SimTransport, wheel::QueuedEvent};
 
 /// Number of checks before a waiting shard goes to sleep.
 const SPINS: u32 = 2_000;
@@ -210,4 +212,29 @@ impl<M: SimTransport> Drop for Guard<'_, M> {
             self.exchange.wake_all();
         }
     }
+}
+
+/// Calls `task` with each shard and its index, using this thread for the first and a helper thread for
+/// each of the rest. Returns the results in order, and the helpers' total CPU time.
+pub(crate) fn for_each_shard_in_parallel<S: Send, T: Send>(
+    shards: &mut [S],
+    task: impl Fn(usize, &mut S) -> T + Sync,
+) -> (Vec<T>, Duration) {
+    let (first, others) = shards.split_first_mut().expect("a cluster has a shard");
+    let task = &task;
+    thread::scope(|scope| {
+        let mut helpers = Vec::new();
+        for (number, shard) in (1..).zip(others) {
+            helpers.push(scope.spawn(move || (task(number, shard), thread_cpu_time())));
+        }
+
+        let mut results = vec![task(0, first)];
+        let mut helper_cpu_time = Duration::ZERO;
+        for helper in helpers {
+            let (result, cpu_time) = helper.join().unwrap_or_else(|panic| resume_unwind(panic));
+            results.push(result);
+            helper_cpu_time += cpu_time;
+        }
+        (results, helper_cpu_time)
+    })
 }

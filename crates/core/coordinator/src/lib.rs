@@ -12,7 +12,6 @@ mod boot;
 mod cluster;
 pub mod comparison;
 mod dispatch;
-mod exits;
 
 mod factory;
 mod faults;

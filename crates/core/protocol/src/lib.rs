@@ -8,11 +8,9 @@ mod any_node;
 mod any_spec;
 mod category;
 mod command;
-mod configs;
 mod delay_queue;
 mod error;
 mod event;
-mod footprint;
 mod id;
 mod ip;
 mod link_config;
@@ -24,24 +22,21 @@ mod random;
 mod serde_message;
 pub mod settings;
 mod spec;
-mod stored;
 mod subject;
 mod time;
 mod view;
 mod wire;
 
-pub use any_node::{AnyMessage, AnyNode, AnyProtocol, BoxedMessage, MakeNode, make_nodes};
+pub use any_node::{AnyMessage, AnyNode, AnyProtocol, BoxedMessage, Configs, MakeNode, make_nodes};
 pub use any_spec::{AnySpec, NodeSetup, spec};
 pub use category::MessageCategory;
 pub use command::{
     Command, Contact, Entry, Key, MAX_KEY_BYTES, MAX_PROPOSAL_BYTES, MAX_VALUE_BYTES, SHARED_KEY_PREFIX,
     Value, WarmBoot, WriteMetadata, is_multi_writer,
 };
-pub use configs::Configs;
 pub use delay_queue::DelayQueue;
 pub use error::{Error, ErrorKind};
 pub use event::{Dot, Event, RejectReason};
-pub use footprint::{Footprint, PacketRates};
 pub use id::{MAX_ZONES, NodeId, WIRE_ID_BYTES, mix, rank};
 pub use ip::{IpVersion, UnknownIpVersion};
 pub use link_config::{BACKLOG_BYTES, PoolConfig, idle_connections};
@@ -57,11 +52,10 @@ pub use rand::RngExt;
 pub use random::{Random, RandomStream, derive_seed, seeded_rng};
 pub use serde_message::{Identity, SerdeMessage};
 pub use settings::{Declaration, Preset, Settings};
-pub use spec::{ClusterShape, ProtocolSpec};
-pub use stored::{KeyExpiry, StoredState};
+pub use spec::{ClusterShape, Footprint, PacketRates, ProtocolSpec};
 pub use subject::{Features, Observations, Subject, SubjectKind, SuspicionTimeout, SyncStrategyInfo, WarmUp};
 pub use time::Time;
-pub use view::{Counter, QueueStats, Status, View};
+pub use view::{Counter, KeyExpiry, QueueStats, Status, StoredState, View};
 pub use wire::{
     DecodeError, Length, MAX_MESSAGE_BYTES, MessageSizes, Reader, Sink, Wire, length, put_address, put_bytes,
     put_varint, varint_len,

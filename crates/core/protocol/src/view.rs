@@ -1,8 +1,10 @@
 //! Read-only access to a node's state.
 
+use std::{borrow::Cow, sync::Arc, time::Duration};
+
 use serde::{Deserialize, Serialize};
 
-use crate::{Dot, NodeId, StoredState, Value};
+use crate::{Dot, Entry, NodeId, Value, WarmBoot};
 
 /// A node's view of a member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
@@ -117,4 +119,24 @@ pub struct QueueStats {
     pub dropped: u64,
     /// Queue depth warnings logged since the node started.
     pub warnings: u64,
+}
+
+/// The keys and values that a node stores.
+#[derive(Debug)]
+pub struct StoredState<'a> {
+    /// The initial state, which applies to every writer not listed in `logs`. Nodes that share it are faster
+    /// to compare.
+    pub boot: Option<&'a Arc<WarmBoot>>,
+    /// Each writer's latest write to each key, with no writer listed twice. Entries with an empty key are
+    /// internal to the protocol and are ignored. Nodes that share a log are also faster to compare.
+    pub logs: Vec<(NodeId, Cow<'a, Arc<[Entry]>>)>,
+}
+
+/// When a protocol drops keys by design. The default is never.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct KeyExpiry {
+    /// How long after a graceful leave nodes may drop the writer's keys.
+    pub after_leave: Option<Duration>,
+    /// Whether a writer loses its keys when it restarts.
+    pub after_restart: bool,
 }

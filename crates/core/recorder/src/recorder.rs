@@ -12,7 +12,6 @@ mod eviction;
 mod inspection;
 mod recent;
 mod result;
-mod suspects;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -25,7 +24,6 @@ use recent::RecentWrites;
 use rumormill_net::{PacketLog, write_hash};
 use rumormill_protocol::{Key, NodeId, NodeSet, Observations, Time};
 use rumormill_scenario::{Case, FaultKind, MeasuredNodes, Mode};
-use suspects::Suspects;
 
 use crate::{
     ProgressSample, TimedEvent, TimedSnapshot,
@@ -411,3 +409,29 @@ impl<'a> Recorder<'a> {
 
 #[cfg(test)]
 pub(crate) mod tests;
+
+/// For each member, the live nodes that suspect it or wrongly consider it dead. Unlike the false alarms in
+/// the ground truth, this includes suspicions of nodes that really crashed.
+#[derive(Debug, Default)]
+struct Suspects(BTreeMap<NodeId, NodeSet>);
+
+impl Suspects {
+    fn raise(&mut self, pair: Pair) {
+        self.0.entry(pair.member).or_default().insert(pair.observer);
+    }
+
+    fn resolve(&mut self, pair: Pair) {
+        if let Some(observers) = self.0.get_mut(&pair.member) {
+            observers.remove(pair.observer);
+        }
+    }
+
+    fn remove_observer(&mut self, node: NodeId) {
+        self.0.values_mut().for_each(|observers| observers.remove(node));
+    }
+
+    fn count(&mut self) -> u64 {
+        self.0.retain(|_, observers| observers.count() > 0);
+        self.0.len() as u64
+    }
+}

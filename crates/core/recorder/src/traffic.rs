@@ -4,7 +4,6 @@
 
 pub(crate) mod message_types;
 mod meter;
-mod samples;
 
 use std::time::Duration;
 

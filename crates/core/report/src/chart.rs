@@ -3,12 +3,9 @@
 //! The live page, the saved report and `--plot` share these charts. Each is a [`Drawing`], so it can be
 //! rendered at different sizes for desktop, mobile and a slide.
 
-mod axis;
-mod colors;
 pub(crate) mod cumulative;
 mod lines;
 pub mod load;
-mod plain;
 mod plot;
 pub(crate) mod scoreboard;
 mod slide;
@@ -17,18 +14,33 @@ pub(crate) mod sweep;
 mod timeline;
 pub(crate) mod trade_off;
 
-pub(crate) use colors::{color, colors};
 pub use plot::Plot;
-use rumormill_results::Metric;
+use rumormill_results::{Metric, Parameter, Unit, format::distinct};
 use svg::Svg;
 pub use timeline::{Timeline, Track};
 
-use crate::layout::featured::card_heading;
+use crate::{
+    layout::featured::card_heading,
+    scale::{Scale, tick_label},
+};
 
 pub(crate) const STYLESHEET: &str = include_str!("chart/charts.css");
 
 /// The maximum number of lines in a chart, which is the number of colors that any name can have.
 const MAX_VARIANTS: usize = 16;
+
+/// The approximate number of labels on an axis.
+const TICKS: usize = 6;
+/// With at most this many values, each value of a parameter gets its own tick.
+const MAX_PARAMETER_TICKS: usize = 8;
+
+/// The owners of the first colors, which nothing else uses.
+const STRATEGIES: [&str; 8] =
+    ["delta", "full", "digest", "delta-tree", "delta-push", "rumor", "merkle", "iblt"];
+
+/// The entries of the league, which have first choice of the next colors so that its charts agree.
+const PROTOCOLS: [&str; 7] =
+    ["rumormill", "memberlist", "foca", "serf", "chitchat", "iroh-gossip", "js-libp2p"];
 
 /// A chart's dimensions, in CSS pixels.
 #[derive(Clone, Copy, Debug)]
@@ -86,4 +98,50 @@ fn group_by<T, K: PartialEq>(items: impl IntoIterator<Item = T>, key: impl Fn(&T
         }
     }
     groups
+}
+
+/// The axes of a line chart.
+#[derive(Clone, Debug)]
+struct Axis {
+    /// The title, which mentions a log scale.
+    name: String,
+    scale: Scale,
+    ticks: Vec<(f64, String)>,
+}
+
+impl Axis {
+    fn new(name: &str, unit: Unit, scale: Scale) -> Self {
+        let ticks = scale.ticks(TICKS).into_iter().map(|tick| (tick, tick_label(unit, tick))).collect();
+        let name = match (name, scale) {
+            ("", Scale::Log(..)) => "log scale".to_owned(),
+            _ => format!("{name}{}", scale.note()),
+        };
+        Self { name, scale, ticks }
+    }
+
+    /// An axis for the values of a parameter, which must be numbers.
+    fn over(parameter: &Parameter) -> Self {
+        let positions: Vec<_> = parameter.values.iter().filter_map(|value| parameter.number(value)).collect();
+        let scale = Scale::through(&positions, parameter.is_size());
+        let ticks = if positions.len() > MAX_PARAMETER_TICKS { scale.ticks(TICKS) } else { positions };
+        let ticks = ticks.into_iter().map(|tick| (tick, parameter.label_at(tick))).collect();
+        Self { name: parameter.title() + scale.note(), scale, ticks }
+    }
+}
+
+/// The color of each name. Up to [`MAX_VARIANTS`] different names get different colors.
+pub(crate) fn colors<'a>(names: impl IntoIterator<Item = &'a str>) -> Vec<usize> {
+    let names: Vec<_> = names.into_iter().collect();
+    let own_color = |name: &&str| STRATEGIES.iter().chain(&PROTOCOLS).position(|owner| owner == name);
+    let others = distinct(names.iter().filter(|name| own_color(name).is_none()));
+
+    let mut free: Vec<_> = (STRATEGIES.len()..).take(MAX_VARIANTS).collect();
+    free.retain(|&color| names.iter().all(|name| own_color(name) != Some(color)));
+    let free_color = |name| free[others.iter().position(|other| *other == name).unwrap_or(0) % free.len()];
+    names.iter().map(|name| own_color(name).unwrap_or_else(|| free_color(name))).collect()
+}
+
+/// The CSS class of a color.
+pub(crate) fn color(number: usize) -> String {
+    format!("s{number}")
 }

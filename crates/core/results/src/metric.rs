@@ -1,6 +1,5 @@
 //! The metrics. Each has one name and one unit in the terminal, in thresholds and in every file.
 
-mod mean;
 mod table;
 mod values;
 
@@ -13,7 +12,6 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _};
 use crate::Unit;
 
 pub use self::{
-    mean::mean,
     table::*,
     values::{Metrics, Value},
 };
@@ -351,6 +349,14 @@ impl<'de> Deserialize<'de> for Metric {
         let name = String::deserialize(deserializer)?;
         Self::find(&name).ok_or_else(|| D::Error::custom(format!("unknown metric `{name}`")))
     }
+}
+
+/// The arithmetic mean and its standard error. Without values both are 0, and a single value has the error 0.
+pub fn mean(values: &[f64]) -> (f64, f64) {
+    let count = values.len() as f64;
+    let mean = values.iter().sum::<f64>() / count.max(1.0);
+    let squares: f64 = values.iter().map(|value| (value - mean).powi(2)).sum();
+    (mean, (squares / (count - 1.0).max(1.0) / count.max(1.0)).sqrt())
 }
 
 #[cfg(test)]

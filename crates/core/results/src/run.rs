@@ -3,28 +3,19 @@
 mod anomaly;
 mod conditions;
 mod details;
-mod environment;
-mod fault;
 mod fleet;
-mod optimization;
-mod phase;
 mod recording;
-mod schema;
 mod series;
 mod transport;
-mod usage;
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, fmt};
 
 use rumormill_scenario::Setting;
 use serde::{Deserialize, Serialize};
 
 use crate::{CensoredHistogram, Metric, MetricGroup, Metrics, Point, Value, Verdict, metric};
 
-pub use self::{
-    anomaly::*, conditions::*, details::*, environment::*, fault::*, fleet::*, optimization::*, phase::*,
-    recording::*, schema::*, series::*, transport::*, usage::*,
-};
+pub use self::{anomaly::*, conditions::*, details::*, fleet::*, recording::*, series::*, transport::*};
 
 /// A latency is invalid if the machine accounts for more than this fraction of it, and for more than
 /// [`EXPLAINED_US`].
@@ -33,6 +24,10 @@ const EXPLAINED_US: f64 = 20_000.0;
 
 /// Comparisons omit a message type that is below this fraction of the bandwidth in every run.
 const SMALL_TYPE_FRACTION: f64 = 0.005;
+
+/// The JSON Schema (draft 2020-12) of `result.json`. It allows additional keys because later versions may add
+/// some.
+pub const RESULT_SCHEMA: &str = include_str!("../result.schema.json");
 
 /// One variant at one sweep point with one seed.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -210,4 +205,100 @@ pub fn main_message_types(runs: &[&Run]) -> Vec<Metric> {
     types.retain(|part| largest_fraction(*part) >= SMALL_TYPE_FRACTION);
     types.sort_by(|left, right| largest_fraction(*right).total_cmp(&largest_fraction(*left)));
     types
+}
+
+/// The machine and build that produced a result. Unknown values are "unknown", 0 or absent.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct Environment {
+    /// Version of rumormill.
+    pub version: String,
+    /// Git commit of the build.
+    pub commit: String,
+    /// Version of the compiler.
+    pub rustc: String,
+    /// Whether the program was built with optimizations. Without them, CPU times are not representative.
+    pub optimized: bool,
+    /// Operating system and architecture.
+    pub os: String,
+    /// Kernel release.
+    pub kernel: String,
+    /// CPU model.
+    pub cpu_model: String,
+    /// Cores that this process may use.
+    pub cores: u32,
+    /// The container's CPU limit in cores, such as 1.9. Absent if there is none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub quota_cores: Option<f64>,
+    /// Memory of the machine.
+    pub memory_bytes: Option<u64>,
+    /// Limit of open files for this process. `u64::MAX` means that there is no limit.
+    pub open_files_limit: Option<u64>,
+    /// Receive buffer that the system granted each socket.
+    pub socket_receive_buffer_bytes: Option<u64>,
+    /// Send buffer that the system granted each socket.
+    pub socket_send_buffer_bytes: Option<u64>,
+    /// Cryptography provider of QUIC.
+    pub crypto_provider: Option<String>,
+}
+
+impl Environment {
+    /// The cores available to the process, which can be fractional under a container limit.
+    pub fn usable_cores(&self) -> f64 {
+        let whole = f64::from(self.cores);
+        // `cores` is the rounded limit, unless the machine has fewer.
+        self.quota_cores.filter(|&quota| quota < whole + 1.0).unwrap_or(whole)
+    }
+}
+
+/// The phases of a run, in order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Phase {
+    /// Nodes form a cluster.
+    Boot,
+    /// Traffic becomes steady.
+    Settle,
+    /// The workload starts.
+    WarmUp,
+    /// The measured phase.
+    Measure,
+    /// The run waits for writes, failures and faults that are still in progress.
+    CoolDown,
+    /// The optional crash round, which crashes nodes while no writes are issued.
+    Crashes,
+}
+
+impl Phase {
+    /// The name of the phase in results and metrics.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Boot => "boot",
+            Self::Settle => "settle",
+            Self::WarmUp => "warm-up",
+            Self::Measure => "measure",
+            Self::CoolDown => "cool-down",
+            Self::Crashes => "crashes",
+        }
+    }
+}
+
+impl fmt::Display for Phase {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.name())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use expect_test::expect_file;
+    use schemars::generate::SchemaSettings;
+
+    use crate::Run;
+
+    #[test]
+    fn checked_in_schema_is_up_to_date() {
+        let schema = SchemaSettings::draft2020_12().into_generator().into_root_schema_for::<Run>();
+        let text = serde_json::to_string_pretty(&schema).expect("serialization cannot fail");
+        expect_file!["../../../../../docs/reference/result.schema.json"].assert_eq(&(text + "\n"));
+    }
 }

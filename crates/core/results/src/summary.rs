@@ -11,13 +11,13 @@ mod parameter;
 mod point;
 mod samples;
 mod setup;
-mod status;
-mod stems;
+
+use std::fmt;
 
 use rumormill_scenario::FaultKind;
 use serde::{Deserialize, Serialize};
 
-use self::stems::stems;
+use self::builder::stems;
 use crate::{
     Conditions, Diagnostic, Histograms, Metric, Metrics, NotChecked, Run, StageResult, Threshold,
     ThresholdResult, VerdictStatus, Warning, metric,
@@ -25,7 +25,7 @@ use crate::{
 
 pub use self::{
     bottleneck::*, builder::*, differences::*, invocation::*, load::*, parameter::*, point::*, samples::*,
-    setup::*, status::*,
+    setup::*,
 };
 
 /// The content of `summary.json`. Numbers are in base units: bytes, seconds and fractions from 0 to 1.
@@ -397,5 +397,46 @@ impl Report {
         let has_timeline =
             self.first_runs.iter().filter(|run| has_series(run)).count() == self.summary.rows.len();
         has_histograms && (has_timeline || self.summary.is_sweep())
+    }
+}
+
+/// Ordered so that the status of a whole is the maximum of its parts.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "UPPERCASE")]
+pub enum Status {
+    /// The result is valid and has no thresholds.
+    #[default]
+    Ok,
+    /// The result is valid and passes all thresholds.
+    Pass,
+    /// The result is valid and fails a threshold.
+    Fail,
+    /// The command ended early. What it measured is valid, but passes no threshold.
+    Stopped,
+    /// A run failed, lacks data or was distorted by an overloaded machine.
+    Invalid,
+}
+
+impl Status {
+    /// Whether the result is complete and valid, so that conclusions may be drawn from it.
+    pub fn is_valid(self) -> bool {
+        self < Self::Stopped
+    }
+
+    /// `PASS` or `FAIL`.
+    pub const fn from_passed(passed: bool) -> Self {
+        if passed { Self::Pass } else { Self::Fail }
+    }
+}
+
+impl fmt::Display for Status {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.pad(match self {
+            Self::Ok => "OK",
+            Self::Pass => "PASS",
+            Self::Fail => "FAIL",
+            Self::Stopped => "STOPPED",
+            Self::Invalid => "INVALID",
+        })
     }
 }

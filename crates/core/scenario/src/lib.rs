@@ -29,7 +29,6 @@ mod protocols;
 mod rate;
 mod recurrence;
 mod regions;
-mod repetitions;
 mod rules;
 mod seeds;
 mod selection;
@@ -70,10 +69,9 @@ pub use rate::{ParseRateError, Rate};
 pub use recurrence::Recurrence;
 pub use seeds::Seeds;
 pub use settings::{
-    RunSettings, Scenario,
+    Phases, RunSettings, Scenario,
     cluster::{Boot, ClusterSettings, Owners, TYPICAL_CPU_PER_PACKET},
     network::{CongestionControl, NetworkSettings},
-    phases::Phases,
     workload::{MAX_WRITES_PER_SECOND, MeasuredNodes, WorkloadSettings},
 };
 pub use stages::WriteStage;

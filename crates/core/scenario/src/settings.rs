@@ -5,14 +5,13 @@
 
 pub(crate) mod cluster;
 pub(crate) mod network;
-pub(crate) mod phases;
 pub(crate) mod workload;
 
 use std::{collections::BTreeMap, time::Duration};
 
 use rumormill_protocol::{
     MAX_ZONES, Subject,
-    settings::{As, Integer},
+    settings::{As, DAY, Integer, Span},
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -20,9 +19,9 @@ use smart_default::SmartDefault;
 use toml::Table;
 
 use crate::{
-    BackendKind, Boot, Clock, ClusterSettings, Fault, Fidelity, FixedWrites, Group, NetworkSettings, Phases,
+    BackendKind, Boot, Clock, ClusterSettings, Fault, Fidelity, FixedWrites, Group, NetworkSettings,
     ProtocolSettings, RUMORMILL, WorkloadSettings, WriteStage, Zone, matrix, name::Name, paths,
-    topology::Topology, trace, workload::sizes,
+    topology::Topology, trace, window::Window, workload::sizes,
 };
 
 /// The cluster, network, workload and faults of a benchmark.
@@ -162,4 +161,42 @@ impl Scenario {
         }
         table
     }
+}
+
+/// `[phases]`: the duration of each phase of a run.
+#[derive(Clone, Debug, PartialEq, SmartDefault, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct Phases {
+    /// How long the workload runs before measurement starts. The default is extended if the sync strategy
+    /// needs longer to reach a steady state, but an explicit value is used as is.
+    #[default(Duration::from_secs(5))]
+    #[serde(with = "Span::<0, DAY>")]
+    pub warm_up: Duration,
+    /// Start the fault schedule this long before the measured phase, so that `fault.at` counts from
+    /// there. Must not exceed `warm_up`.
+    #[serde(with = "Span::<0, DAY>")]
+    pub fault_lead_time: Duration,
+    /// Duration of the measured phase. `"auto"` is 35 s, or longer if writes are rare or the sync interval
+    /// is long.
+    #[serde(with = "As::<Window>")]
+    pub measure: Duration,
+    /// How long to wait after the measured phase for writes to converge and failures to be detected. The
+    /// wait is extended while writes are still arriving, by up to 300 gossip rounds or an hour (less in
+    /// `load`). If you set less than 30 s, the wait is never extended.
+    #[default(Duration::from_secs(60))]
+    #[serde(with = "Span::<0, DAY>")]
+    pub cool_down: Duration,
+    /// Whether to measure detection latency after the cool-down, by crashing 10% of the nodes (at most 30)
+    /// with no writes running. Defaults to false with faults, churn or a trace. If you enable it there, the
+    /// cluster must recover during the cool-down. Use `repetitions` for more samples.
+    #[default(true)]
+    pub crash_round: bool,
+}
+
+impl Phases {
+    /// The longest warm-up, unless the scenario asks for more.
+    pub const MAX_AUTO_WARM_UP: Duration = Duration::from_secs(300);
+
+    /// A shorter cool-down is a deliberate cutoff, so it is never extended.
+    pub const MIN_FULL_COOL_DOWN: Duration = Duration::from_secs(30);
 }

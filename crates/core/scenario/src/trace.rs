@@ -2,7 +2,6 @@
 //!
 //! As with a values file, a scenario stores only the hash, and the command line supplies the content.
 
-mod membership;
 mod resolve;
 
 use std::{sync::Arc, time::Duration};
@@ -14,7 +13,7 @@ use rumormill_protocol::{
 use schemars::Schema;
 use serde::{Deserialize, Serialize};
 
-use crate::{Scenario, StoredData, workload::values::is_sha256};
+use crate::{Fault, FaultKind, FaultPlan, PlannedFault, Scenario, StoredData, workload::values::is_sha256};
 
 pub(crate) use resolve::SUPPLIED_KEYS;
 
@@ -237,5 +236,47 @@ impl Scenario {
             let nodes = trace.outline.nodes.iter().enumerate();
             nodes.map(|(index, node)| (trace.node_id(index, self.cluster.nodes), node))
         })
+    }
+}
+
+impl FaultPlan {
+    /// Plans the trace's events up to the end of the measured phase, in no particular order.
+    pub(crate) fn from_trace(scenario: &Scenario) -> Self {
+        let mut plan = Self { nodes: scenario.cluster.nodes, ..Self::default() };
+        let Some(trace) = &scenario.workload.trace else { return plan };
+
+        for (id, node) in scenario.traced_nodes() {
+            let events = node.membership.iter().map(|&(at, change)| (at - trace.warm_up, change));
+            let mut events = events.filter(|(at, _)| *at < scenario.phases.measure);
+            while let Some((at, change)) = events.next() {
+                match change {
+                    MembershipChange::Join => plan.joins.push((at, id)),
+                    MembershipChange::Leave => plan.leaves.push((at, id)),
+                    MembershipChange::Crash => {
+                        let duration = events.next().map(|(joined_at, _)| joined_at - at);
+                        let kind = if duration.is_some() { FaultKind::Restart } else { FaultKind::Crash };
+                        let fault = Fault { kind, duration, ..Fault::default() };
+                        plan.faults.push(PlannedFault::new(
+                            &fault,
+                            scenario.phases.fault_lead_time + at,
+                            vec![id],
+                        ));
+                    }
+                }
+            }
+        }
+        plan.nodes += plan.joins.len();
+        plan
+    }
+}
+
+impl Scenario {
+    /// The nodes that a fault must not stop at `at`, because the trace has other plans for them.
+    pub(crate) fn nodes_needed_by_trace(&self, at: Duration) -> impl Iterator<Item = NodeId> {
+        let warm_up = self.workload.trace.as_ref().map_or(Duration::ZERO, |trace| trace.warm_up);
+        let at = (warm_up + at).saturating_sub(self.phases.fault_lead_time);
+        self.traced_nodes()
+            .filter(move |(_, node)| !node.membership.is_empty() || node.last_write_at >= Some(at))
+            .map(|(id, _)| id)
     }
 }

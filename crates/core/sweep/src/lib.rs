@@ -7,12 +7,11 @@ mod destination;
 pub mod files;
 mod fingerprint;
 mod plan;
-mod progress;
 mod resume;
 mod run;
 mod schedule;
 
 pub use destination::{Destination, Draft, Outcome};
 pub use plan::Plan;
-pub use progress::{SweepProgress, counted};
 pub use run::measure_and_save;
+pub use schedule::{SweepProgress, counted};

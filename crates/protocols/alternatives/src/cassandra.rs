@@ -11,7 +11,6 @@ use rumormill_protocol::{
 
 use crate::writes::WriteStore;
 
-mod arrivals;
 mod config;
 mod detector;
 mod exchange;
@@ -23,7 +22,7 @@ mod past_gossip;
 pub use config::{CassandraConfig, CassandraSettings};
 pub use message::CassandraMessage;
 
-use arrivals::ArrivalWindow;
+use detector::ArrivalWindow;
 use links::ConnectionPool;
 use member::{Liveness, Member, Version};
 use message::Verb;

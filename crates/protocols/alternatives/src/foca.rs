@@ -2,6 +2,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
+    fmt,
     sync::{
         Arc,
         mpsc::{Receiver, channel},
@@ -9,11 +10,12 @@ use std::{
     time::Duration,
 };
 
-use foca::{Codec, Member as Update, Notification, Runtime, State, Timer};
+use foca::{Codec, Header, Member as Update, Message, Notification, Runtime, State, Timer};
 use rumormill_protocol::{
-    Channel, ClusterShape, Command, ConnectionEvent, Contact, Dot, Error, Event, Footprint, NodeId, NodeSet,
-    Output, PoolConfig, Protocol, ProtocolSpec, Random, RejectReason, StartParams, Status, Time, Transport,
-    Value, View, WarmBoot, idle_connections, seeded_rng,
+    Channel, ClusterShape, Command, ConnectionEvent, Contact, DecodeError, Dot, Error, Event, Footprint,
+    MessageCategory, MessageSizes, NodeId, NodeSet, Output, PoolConfig, Protocol, ProtocolSpec, Random,
+    RejectReason, StartParams, Status, Time, Transport, Value, View, WarmBoot, Wire, idle_connections,
+    seeded_rng,
 };
 
 use crate::{
@@ -22,12 +24,11 @@ use crate::{
 };
 
 mod config;
-mod packet;
 mod peer;
 mod received_writes;
 
+use bytes::Bytes;
 pub use config::{AnnounceWhenAlone, FocaConfig, FocaSettings};
-pub use packet::FocaPacket;
 use peer::{Format, Peer};
 use received_writes::{ReceivedWrites, encode_write};
 
@@ -391,6 +392,65 @@ impl Peer {
             self.id,
             MemberEntry { generation: self.generation(), status, address: self.address },
         );
+    }
+}
+
+/// A packet, as foca encoded it.
+#[derive(Clone, PartialEq, Eq)]
+pub struct FocaPacket(Bytes);
+
+impl FocaPacket {
+    fn new(data: &[u8]) -> Self {
+        Self(Bytes::copy_from_slice(data))
+    }
+
+    /// Classifies the packet for accounting. Gossip with no membership updates is attributed to writes.
+    fn category(&self) -> MessageCategory {
+        let mut rest = &self.0[..];
+        match Format.decode_header(&mut rest).map(|header| header.message) {
+            Ok(Message::Ping(_)) => MessageCategory::Probe,
+            Ok(Message::Ack(_)) => MessageCategory::Ack,
+            Ok(
+                Message::PingReq { .. }
+                | Message::IndirectPing { .. }
+                | Message::IndirectAck { .. }
+                | Message::ForwardedAck { .. },
+            ) => MessageCategory::Indirect,
+            Ok(Message::Announce) => MessageCategory::Hello,
+            Ok(Message::Feed) => MessageCategory::Members,
+            Ok(Message::Gossip) if rest.starts_with(&[0, 0]) => MessageCategory::Delta,
+            Ok(Message::Gossip) => MessageCategory::Updates,
+            Ok(Message::Broadcast) => MessageCategory::Delta,
+            Ok(Message::TurnUndead) => MessageCategory::Reconnect,
+            Err(_) => MessageCategory::Other,
+        }
+    }
+}
+
+impl fmt::Debug for FocaPacket {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let header: Option<Header<Peer>> = Format.decode_header(&self.0[..]).ok();
+        f.debug_tuple("Packet").field(&header).field(&self.0.len()).finish()
+    }
+}
+
+impl Wire for FocaPacket {
+    fn encode(&self, out: &mut Vec<u8>) -> MessageSizes {
+        out.extend_from_slice(&self.0);
+        self.sizes()
+    }
+
+    fn sizes(&self) -> MessageSizes {
+        let payload = self.0.len();
+        MessageSizes { payload, compressed: payload }
+    }
+
+    fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
+        if bytes.len() > PACKET_BYTES {
+            return Err(DecodeError::TooLong);
+        }
+        Format.decode_header(bytes)?;
+        Ok(Self::new(bytes))
     }
 }
 

@@ -4,9 +4,9 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use rand::RngExt;
 use rumormill_protocol::{
-    Channel, ClusterShape, Command, ConnectionEvent, Contact, Dot, Error, Event, Footprint, MessageCategory,
-    NodeId, Output, PoolConfig, Protocol, ProtocolSpec, Random, RejectReason, StartParams, Time, Transport,
-    Value, View, WarmBoot, seeded_rng,
+    Channel, ClusterShape, Command, ConnectionEvent, Contact, Counter, Dot, Error, Event, Footprint,
+    MessageCategory, NodeId, Output, PoolConfig, Protocol, ProtocolSpec, QueueStats, Random, RejectReason,
+    StartParams, Status, Time, Transport, Value, View, WarmBoot, seeded_rng,
 };
 
 use crate::{deadlines::Deadlines, outbox::Outbox, writes::generation_base_counter};
@@ -15,7 +15,6 @@ mod address;
 mod config;
 mod gossip;
 mod identity;
-mod last_ping;
 mod leave;
 mod lzw;
 mod member;
@@ -34,13 +33,12 @@ mod suspicion;
 mod table;
 mod table_size;
 mod user_message;
-mod view;
 
 pub use config::{Coordinates, MemberSelection, MemberlistConfig, MemberlistSettings, Switch, Tags};
 pub use packet::MemberlistPacket;
 
 use address::Address;
-use identity::Encoding;
+use identity::{Encoding, MAX_GENERATION};
 use leave::Leaving;
 use member::Member;
 use message::{Coordinate, MemberlistMessage};
@@ -430,5 +428,42 @@ impl Memberlist {
         let me = self.start.me;
         let others = contacts.into_iter().filter(move |contact| contact.id != me);
         others.map(|Contact { id, address }| Address::with_port(id, address.port()))
+    }
+}
+
+impl View for Memberlist {
+    fn status(&self, node: NodeId) -> Status {
+        self.member(node).status()
+    }
+
+    /// The generation tag saturates, so its maximum stands for any later generation.
+    fn generation_of(&self, node: NodeId) -> u32 {
+        match self.member(node).generation() {
+            MAX_GENERATION => u32::MAX,
+            generation => generation,
+        }
+    }
+
+    fn alive(&self) -> usize {
+        self.table.up_count()
+    }
+
+    /// For other writers this stays at the boot version, because later writes arrive out of order.
+    fn version(&self, writer: NodeId) -> u64 {
+        if writer == self.start.me {
+            return self.written;
+        }
+        self.warm.as_ref().map_or(0, |warm| warm.version(writer))
+    }
+
+    fn queues(&self) -> Option<QueueStats> {
+        Some(self.count_queues())
+    }
+
+    fn counter(&self, counter: Counter) -> u64 {
+        match counter {
+            Counter::WritesReceived => self.writes_received,
+            _ => 0,
+        }
     }
 }

@@ -5,7 +5,6 @@
 //! stdout (see `docs/guide/library.md`). Each step runs the library until the simulator's next event,
 //! or until a node produces output.
 
-mod checksums;
 mod child;
 mod lines;
 mod node;

@@ -1,16 +1,18 @@
 //! `rumormill report`: prints or plots a saved result.
 
-mod list;
-
-use std::path::{Path, PathBuf};
+use std::{
+    fs,
+    path::{Path, PathBuf},
+};
 
 use clap::Args;
 use rumormill_protocol::Error;
 use rumormill_report::{
     Detail, Export, HTML, Layout, MAIN_HISTOGRAMS, chart::Plot, is_export, summary_files,
 };
-use rumormill_results::{Metric, Report, Summary, SummaryKind};
+use rumormill_results::{Metric, Report, Status, Summary, SummaryKind, printable, text::width};
 use rumormill_sweep::files::{RunDirectory, confined};
+use serde::Deserialize;
 
 use crate::{exit_code::SUCCESS, options::metrics, plot::save_chart, results, sweep, terminal::output};
 
@@ -39,6 +41,8 @@ get one chart per value. With a single variant and a single swept key, that key 
 Exit codes:
   0  Success
   2  The directory contains no readable result";
+
+const RUNS: &str = "runs";
 
 #[derive(Debug, Args)]
 pub(crate) struct ReportArgs {
@@ -86,7 +90,7 @@ fn distribution(name: &str) -> Result<Metric, Error> {
 
 /// Prints or plots a result. The exit code doesn't depend on the result's status.
 pub(crate) fn run(args: &ReportArgs) -> Result<u8, Error> {
-    let Some(path) = &args.directory else { return output::print(&list::text()).map(|()| SUCCESS) };
+    let Some(path) = &args.directory else { return output::print(&text()).map(|()| SUCCESS) };
 
     let directory = results::directory(path)?;
     let report = results::read_report(directory)?;
@@ -201,4 +205,36 @@ fn save(file: &Path, drawn: Option<String>, why: Error) -> Result<(), Error> {
     let drawn = drawn.ok_or_else(|| why.context("nothing to plot"))?;
     save_chart(file, &drawn)?;
     output::print(&format!("Saved {}\n", file.display()))
+}
+
+/// The fields of `summary.json` that the list shows.
+#[derive(Deserialize)]
+struct Entry {
+    started_at: String,
+    command: String,
+    status: Status,
+}
+
+/// One line per result in `runs/`, oldest first. Directories without a readable summary are skipped.
+fn text() -> String {
+    let directories = fs::read_dir(RUNS).into_iter().flatten().flatten().map(|entry| entry.path());
+    let mut results: Vec<_> =
+        directories.filter_map(|path| Some((read(&path)?, path.display().to_string()))).collect();
+    results.sort_by_key(|(entry, directory)| (entry.started_at.clone(), directory.clone()));
+
+    let Some(directory_width) = results.iter().map(|(_, directory)| width(directory)).max() else {
+        return format!("No results in {RUNS}/ yet. Create one with rumormill run, compare or load.\n");
+    };
+
+    let mut text = format!("{:20}  {:7}  {:directory_width$}  command\n", "date", "status", "path");
+    for (Entry { started_at, command, status }, directory) in results {
+        text += &printable(&format!("{started_at:20}  {status:7}  {directory:directory_width$}  {command}"));
+        text.push('\n');
+    }
+    text
+}
+
+fn read(directory: &Path) -> Option<Entry> {
+    let content = confined::read_if_present(directory, Summary::FILE).ok()??;
+    serde_json::from_slice(&content).ok()
 }

@@ -11,6 +11,7 @@ use rumormill_coordinator::{
     Cluster, CounterSnapshot, DeliveryBatch, MAX_OUTAGE, MeasurementSchedule, ProgressSample, RemoteCluster,
 };
 use rumormill_protocol::{Error, Time};
+use tracing::info;
 
 use super::{
     FleetCluster,
@@ -31,6 +32,9 @@ const SAMPLE_PAUSE_PER_NODE: Duration = Duration::from_micros(500);
 
 /// How often to check for reports. Actions queued in between are sent as one batch.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+/// The reason may come from an untrusted host, so it is truncated.
+const MAX_REASON_CHARACTERS: usize = 500;
 
 /// What a query's responses are for.
 #[derive(PartialEq, Eq)]
@@ -291,6 +295,22 @@ impl FleetCluster {
             values.push(value);
         }
         values
+    }
+}
+
+impl FleetCluster {
+    /// Marks an agent as lost and disconnects it for good.
+    pub(super) fn mark_lost(&mut self, number: usize, error: &Error) {
+        let link = &mut self.agents[number];
+        info!(error.message, "lost {}", link.name);
+        link.result.lost = true;
+        link.result.lost_at_us = Some(link.reported_until.micros());
+
+        // The reason is quoted in the middle of a warning, where a hint would be out of place.
+        link.result.lost_reason = Some(error.message.chars().take(MAX_REASON_CHARACTERS).collect());
+
+        link.connection.end();
+        link.connection.disconnect();
     }
 }
 

@@ -11,11 +11,10 @@ use rumormill_protocol::{Error, settings::DAY};
 use rumormill_scenario::{MembershipChange, TraceOutline, TraceWindow, TraceWrite, WriteSource};
 
 use super::{
-    Recording,
+    Recording, Spool,
     cluster::TracedCluster,
     event::{Event, Operation},
     history::{History, Presence},
-    spool::Spool,
 };
 
 /// Returns the outline and the writes, with times that count from the start of the warm-up.

@@ -2,13 +2,12 @@
 //!
 //! This isn't a `Collector` because it depends on the fault and convergence results.
 
-pub(crate) mod kernel_check;
-
 use rumormill_net::TrafficCounters;
 use rumormill_protocol::{IpVersion, MessageCategory, NodeId};
-use rumormill_results::{FaultReport, Metrics, Run, metric};
+use rumormill_results::{FaultReport, Metrics, Run, metric, units};
 
 use crate::{
+    CounterSnapshot, InterfaceCounter,
     collector::End,
     traffic::{CONTROL, IntervalCounts, SNAPSHOT_INTERVALS, Traffic, message_types::wire_bytes_by_category},
 };
@@ -18,6 +17,9 @@ const MIN_FAULT_FREE_SECONDS: f64 = 10.0;
 
 /// Nodes that were up for a smaller fraction of the phase have noisy rates, so percentiles exclude them.
 const MIN_UPTIME_FRACTION: f64 = 0.1;
+
+/// The relative difference up to which both counts agree.
+pub(crate) const KERNEL_TOLERANCE: f64 = 0.01;
 
 /// Each byte counts once, at its sender.
 pub(super) fn finish(end: &End<'_>, run: &mut Run) {
@@ -123,11 +125,8 @@ fn add_kernel_count(end: &End<'_>, total: &TrafficCounters, run: &mut Run) {
     let ip = end.case.network.ip;
     let header_bytes = total.offloaded_packets * ip.header_bytes();
 
-    let counted =
-        kernel_check::interface_since(&before.snapshot, &after.snapshot, !end.case.mode().is_simulated());
-    match counted
-        .and_then(|interface| kernel_check::attribute(interface, header_bytes, total.kernel_bytes(ip)))
-    {
+    let counted = interface_since(&before.snapshot, &after.snapshot, !end.case.mode().is_simulated());
+    match counted.and_then(|interface| attribute(interface, header_bytes, total.kernel_bytes(ip))) {
         Ok(bytes) => run.metrics.set(metric::KERNEL_TOTAL, bytes),
         Err(why) => run.details.kernel_not_checked = Some(why.to_string()),
     }
@@ -154,6 +153,50 @@ fn fault_free_parts<'a>(traffic: &'a Traffic<'_>, faults: &[FaultReport]) -> Opt
 
     let seconds = length_us / 1e6 * parts.len() as f64;
     (seconds >= MIN_FAULT_FREE_SECONDS).then_some(parts)
+}
+
+/// Why the nodes' count wasn't checked.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+enum NoKernelCount {
+    #[error("the kernel has no counter for these nodes alone")]
+    NoInterface,
+    #[error("simulated nodes use no kernel")]
+    Simulated,
+    #[error(
+        "the interface carried {} more than the nodes sent, and other programs can use it too; \
+         run rumormill in its own network namespace to rule them out",
+        units::bytes(*.0 as f64)
+    )]
+    OtherTraffic(u64),
+}
+
+/// What the nodes' interface sent between two snapshots.
+fn interface_since(
+    before: &CounterSnapshot,
+    after: &CounterSnapshot,
+    has_real_nodes: bool,
+) -> Result<InterfaceCounter, NoKernelCount> {
+    let Some((before, after)) = before.interface.zip(after.interface) else {
+        return Err(if has_real_nodes { NoKernelCount::NoInterface } else { NoKernelCount::Simulated });
+    };
+    Ok(InterfaceCounter { wire_bytes: after.wire_bytes.saturating_sub(before.wire_bytes), ..after })
+}
+
+/// Returns the interface's byte count plus the headers hidden by GSO, if it can be attributed to the nodes.
+///
+/// Other programs can only add bytes, so a surplus on a shared interface proves nothing, whereas a deficit
+/// does.
+fn attribute(
+    interface: InterfaceCounter,
+    offloaded_header_bytes: u64,
+    node_bytes: u64,
+) -> Result<u64, NoKernelCount> {
+    let kernel_bytes = interface.wire_bytes + offloaded_header_bytes;
+    let surplus = kernel_bytes.saturating_sub(node_bytes);
+    if interface.is_shared && surplus as f64 > KERNEL_TOLERANCE * node_bytes as f64 {
+        return Err(NoKernelCount::OtherTraffic(surplus));
+    }
+    Ok(kernel_bytes)
 }
 
 #[cfg(test)]
@@ -249,5 +292,15 @@ mod tests {
         assert_eq!(parts.values().sum::<i128>(), i128::from(waiting.wire_bytes(IpVersion::V4)));
         // 7 probes of 80 B, of which a quarter has left.
         assert!((139..=140).contains(&parts["probe"]), "{parts:?}");
+    }
+
+    #[test]
+    fn kernel_check_is_skipped_only_for_excess_bytes_on_a_shared_interface() {
+        let count = |wire_bytes, is_shared| attribute(InterfaceCounter { wire_bytes, is_shared }, 28, 1_028);
+
+        assert_eq!(count(1_000, true), Ok(1_028));
+        assert_eq!(count(500, true), Ok(528));
+        assert_eq!(count(2_000, true), Err(NoKernelCount::OtherTraffic(1_000)));
+        assert_eq!(count(2_000, false), Ok(2_028));
     }
 }

@@ -2,7 +2,6 @@
 
 mod over_time;
 mod spread;
-mod tally;
 
 use std::{cmp::Reverse, ops::Range};
 

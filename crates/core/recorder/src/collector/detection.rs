@@ -3,19 +3,16 @@
 mod failures;
 mod false_positive_pairs;
 mod false_positives;
-mod wrong_views;
 
-use std::{ops::Range, time::Duration};
+use std::{collections::BTreeMap, ops::Range, time::Duration};
 
-use rumormill_protocol::{Event, Status, Time};
-use rumormill_results::{AnomalyKind, Run, metric};
+use rumormill_protocol::{Event, NodeId, NodeSet, Status, Time};
+use rumormill_results::{Anomaly, AnomalyKind, Run, metric};
 
-use self::{
-    failures::Failures, false_positive_pairs::FalsePositivePairs, false_positives::FalsePositives,
-    wrong_views::WrongViews,
-};
+use self::{failures::Failures, false_positive_pairs::FalsePositivePairs, false_positives::FalsePositives};
 use crate::{
     collector::{Collector, Departure, DepartureKind, End, Observation},
+    time::micros_between,
     truth::{GroundTruth, Pair},
 };
 
@@ -28,6 +25,9 @@ const JOIN_DEADLINE: Duration = Duration::from_secs(30);
 
 /// A false positive that lasts for this time without a fault is a split.
 const SPLIT_AFTER: Duration = Duration::from_secs(30);
+
+/// Caps the members tracked per anomaly kind, since in a broken cluster every pair of nodes can be affected.
+const MAX_MEMBERS: usize = 100;
 
 /// Measures how fast nodes detect crashes, and how often they are wrong.
 ///
@@ -216,5 +216,47 @@ impl DetectionCollector {
         if has_missed && let Some(crashed) = self.failures.mark_missed(member) {
             self.wrong_views.record(AnomalyKind::UndetectedCrash, member, crashed, observer);
         }
+    }
+}
+
+/// The members that other nodes had an incorrect view of.
+#[derive(Debug, Default)]
+struct WrongViews(BTreeMap<(AnomalyKind, NodeId), WrongView>);
+
+#[derive(Debug)]
+struct WrongView {
+    at: Time,
+    first: NodeId,
+    nodes: NodeSet,
+    count: u64,
+}
+
+impl WrongViews {
+    /// Records an incorrect view of `member`. `at` is when the view arose, or the time of the event that
+    /// `observer` missed.
+    fn record(&mut self, kind: AnomalyKind, member: NodeId, at: Time, observer: NodeId) {
+        let same_kind = self.0.range((kind, NodeId(0))..=(kind, NodeId(u32::MAX)));
+        if !self.0.contains_key(&(kind, member)) && same_kind.count() >= MAX_MEMBERS {
+            return;
+        }
+
+        let new = || WrongView { at, first: observer, nodes: NodeSet::default(), count: 0 };
+        let view = self.0.entry((kind, member)).or_insert_with(new);
+        if !view.nodes.contains(observer) {
+            view.nodes.insert(observer);
+            view.count += 1;
+        }
+    }
+
+    /// One anomaly for each member and kind. The measured phase began at `start`.
+    fn anomalies(&self, start: Time) -> impl Iterator<Item = Anomaly> {
+        self.0.iter().map(move |(&(kind, member), view)| Anomaly {
+            kind,
+            at_us: micros_between(start, view.at),
+            node: member.0,
+            first_observer: view.first.0,
+            nodes: view.count,
+            write: None,
+        })
     }
 }

@@ -15,7 +15,7 @@ use rumormill_scenario::TYPICAL_CPU_PER_PACKET;
 use super::Facts;
 use crate::{
     CounterSnapshot,
-    collector::{End, bandwidth::kernel_check::KERNEL_TOLERANCE},
+    collector::{End, bandwidth::KERNEL_TOLERANCE},
     time::micros,
     traffic::{Traffic, changes_traffic},
 };

@@ -3,8 +3,7 @@
 use rumormill_results::{Metric, Report, Statistic, Unit, metric, text::list, units};
 
 use super::{
-    Chart, Drawing,
-    axis::Axis,
+    Axis, Chart, Drawing,
     lines::{Line, LineChart, Mark},
     scoreboard::entries,
 };

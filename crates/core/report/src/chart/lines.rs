@@ -3,9 +3,7 @@
 use rumormill_results::{Metric, Summary, Value, format::distinct};
 
 use super::{
-    Chart, Drawing, Size,
-    axis::Axis,
-    color,
+    Axis, Chart, Drawing, Size, color,
     svg::{Anchor, BOLD, Position, Svg, text_width},
 };
 

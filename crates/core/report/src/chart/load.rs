@@ -3,8 +3,7 @@
 use rumormill_results::{Metric, Parameter, Summary, Unit, Value, metric};
 
 use super::{
-    Chart, Drawing,
-    axis::Axis,
+    Axis, Chart, Drawing,
     lines::{Guide, LineChart, Mark},
     sweep::lines,
 };

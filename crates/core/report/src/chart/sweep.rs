@@ -3,9 +3,7 @@
 use rumormill_results::{Level, Metric, Parameter, Row, Status, Summary};
 
 use super::{
-    Chart, Drawing, MAX_VARIANTS,
-    axis::Axis,
-    colors, group_by,
+    Axis, Chart, Drawing, MAX_VARIANTS, colors, group_by,
     lines::{Guide, Line, LineChart, Mark},
 };
 use crate::scale::Scale;

@@ -3,9 +3,7 @@
 use rumormill_results::{Better, Metric, Parameter, Row, Status, Summary, Threshold, metric};
 
 use super::{
-    Chart, Drawing,
-    axis::Axis,
-    colors, group_by,
+    Axis, Chart, Drawing, colors, group_by,
     lines::{Guide, Line, LineChart, Mark},
 };
 use crate::{

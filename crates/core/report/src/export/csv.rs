@@ -2,7 +2,7 @@
 
 use rumormill_results::printable_lines;
 
-use super::error::FileProblem;
+use super::FileProblem;
 
 /// A sanity limit for parsed numbers, in seconds or bytes per second. No cluster sends a petabyte per second.
 pub(crate) const MAX_NUMBER: f64 = 1e15;

@@ -13,7 +13,7 @@ use hdrhistogram::serialization::{
 };
 use rumormill_results::{Histogram, Histograms, StageResult};
 
-use super::error::FileProblem;
+use super::FileProblem;
 
 /// Maximum length of an encoded histogram, in characters. Longer ones are rejected.
 const MAX_ENCODED: usize = 1 << 20;

@@ -7,7 +7,8 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 
-use crate::{CensoredHistogram, Metric, Unit, mean};
+use super::mean;
+use crate::{CensoredHistogram, Metric, Unit};
 
 /// One metric of a run or a row, in the unit of the [`Metric`].
 #[derive(Clone, Copy, Debug, Default, PartialEq)]

@@ -3,11 +3,10 @@
 use std::collections::BTreeMap;
 
 use derive_more::Display;
+use rumormill_scenario::FaultKind;
 use serde::{Deserialize, Serialize};
 
-use crate::{
-    Anomaly, FaultReport, FleetResult, MachineUsage, Metrics, Optimization, QueueDepths, TransportCounts,
-};
+use crate::{Anomaly, FleetResult, Metrics, QueueDepths, TransportCounts, text::list};
 
 /// The breakdowns and counters that explain a run's metrics. They cover the measured phase unless stated
 /// otherwise.
@@ -169,4 +168,128 @@ pub struct MembershipResult {
     pub undetected_dead_entries: u64,
     /// Restarted members that the observer knows only from before their restart.
     pub stale_generation_entries: u64,
+}
+
+/// A scenario fault, and how long its effects lasted.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct FaultReport {
+    /// Kind of the fault, as in the scenario.
+    #[cfg_attr(test, schemars(with = "String"))]
+    pub kind: FaultKind,
+    /// Number of affected nodes.
+    pub nodes: u64,
+    /// Start, relative to the beginning of the measured phase. Negative if the fault began before it.
+    pub at_us: i64,
+    /// End, relative to the beginning of the measured phase. Absent if the fault does not end.
+    pub until_us: Option<i64>,
+    /// How long it lasted at each node. Absent if it does not end.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub duration_us: Option<u64>,
+    /// For a partition: the number of its nodes that others declared dead before its end.
+    pub declared_dead: u64,
+    /// For a partition: time from its start until all separated pairs of nodes considered each other
+    /// dead. Absent if that was not reached, or if the partition separates only two groups of several.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub detected_us: Option<u64>,
+    /// Time from the end of the fault until no live node considered another live node dead. 0 if none did
+    /// after the end. Absent if one still did when the run ended, or if the fault does not end.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub false_positives_cleared_us: Option<u64>,
+    /// Time from the end of the fault until no live node suspected another live node or considered it dead.
+    /// Absent if that was not reached, or if the fault does not end.
+    ///
+    /// For a `join_storm`, the time runs from its beginning until the new nodes and the earlier nodes knew
+    /// each other.
+    pub healed_us: Option<u64>,
+    /// Time from the end of the fault until all nodes had the writes that they should have received before
+    /// its end. Absent if that was not reached, or if the fault does not end.
+    pub converged_us: Option<u64>,
+}
+
+impl FaultReport {
+    /// Whether the fault ended.
+    pub const fn has_ended(&self) -> bool {
+        self.until_us.is_some()
+    }
+}
+
+/// An optimization that makes real nodes use less CPU or memory than they would on separate hosts. None of
+/// them changes what is sent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(rename_all = "snake_case")]
+pub enum Optimization {
+    /// Nodes in the same process share one copy of identical state.
+    SharedStores,
+    /// Each certificate's CA signature is verified once per process. Every handshake still authenticates both
+    /// peers.
+    SharedCertificateChecks,
+    /// Consecutive packets to the same peer are sent as one GSO batch.
+    SegmentationOffload,
+}
+
+impl Optimization {
+    /// Describes `optimizations` in one sentence, or returns `None` if there are none.
+    pub fn sentence(optimizations: &[Self]) -> Option<String> {
+        let names: Vec<_> = optimizations.iter().map(|optimization| optimization.name().to_owned()).collect();
+        (!names.is_empty())
+            .then(|| format!("These nodes are cheaper than separate processes, because of {}.", list(&names)))
+    }
+
+    const fn name(self) -> &'static str {
+        match self {
+            Self::SharedStores => "shared stores",
+            Self::SharedCertificateChecks => "shared certificate checks",
+            Self::SegmentationOffload => "segmentation offload",
+        }
+    }
+}
+
+/// Process and machine load during the measured phase. CPU fractions range from 0 to 1 and are relative to
+/// all cores available to the process.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct MachineUsage {
+    /// Duration on the wall clock.
+    pub wall_seconds: f64,
+    /// CPU time of this run, user and system, over all its threads.
+    pub cpu_seconds: f64,
+    /// CPU time used by real nodes or a library, excluding the coordinator and waits at the stepped clock's barrier.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub nodes_cpu_seconds: Option<f64>,
+    /// Total resident memory of the programs or the library at the end of the phase.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub nodes_rss_bytes: Option<u64>,
+    /// CPU use of all processes on these cores. Absent if it cannot be read.
+    pub machine_busy_fraction: Option<f64>,
+    /// CPU use of other processes on these cores.
+    pub other_cpu_fraction: Option<f64>,
+    /// Pages that the machine read back from swap.
+    pub swapped_in_pages: Option<u64>,
+    /// Fraction of time in which at least one process of the machine waited for memory. Absent if it cannot
+    /// be read.
+    pub memory_stalled_fraction: Option<f64>,
+    /// Memory that this process could still allocate, at the beginning or end of the phase, whichever was
+    /// less. Absent if it cannot be read.
+    pub memory_available_bytes: Option<u64>,
+    /// Peak memory of the whole harness in the phase, including any runs in parallel. Absent if unknown.
+    pub peak_rss_bytes: Option<u64>,
+    /// The container's CPU limit. Absent if there is none, and in virtual time.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cpu_quota: Option<CpuQuota>,
+}
+
+/// A cgroup CPU limit. Once it is used up, the kernel throttles all threads in the group until the end of the
+/// period, typically 100 ms.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct CpuQuota {
+    /// The limit in cores, such as 0.5.
+    pub cores: f64,
+    /// Fraction of the periods in which the group was throttled, from 0 to 1.
+    pub throttled_fraction: f64,
+    /// Time for which the group was throttled, summed over all cores.
+    pub throttled_seconds: f64,
 }

@@ -1,6 +1,9 @@
 //! How the runs of a row combine into one value per metric.
 
-use crate::{Histogram, Histograms, Metric, MetricGroup, Metrics, Run, Value, mean, metric::AcrossSeeds};
+use crate::{
+    Histogram, Histograms, Metric, MetricGroup, Metrics, Run, Value,
+    metric::{AcrossSeeds, mean},
+};
 
 /// The merged histograms of a row. They are stored as sparse counts, because a sweep can have thousands of
 /// rows.

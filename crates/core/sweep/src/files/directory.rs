@@ -12,11 +12,7 @@ use rumormill_protocol::Error;
 use rumormill_report::Export;
 use tempfile::NamedTempFile;
 
-use super::{
-    confined,
-    failure::{failed, user_path_error},
-    result::RESULT,
-};
+use super::{confined, failed, result::RESULT, user_path_error};
 
 /// What to do if the output directory already contains a result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -3,7 +3,7 @@
 use rumormill_protocol::Status;
 use serde::{Deserialize, Serialize};
 
-use super::arrivals::ArrivalWindow;
+use super::detector::ArrivalWindow;
 
 /// The version of a member's state. Cassandra uses one counter for heartbeats and application states,
 /// whereas we use two that give the same order.

@@ -2,9 +2,7 @@
 //! form a spanning tree, and only announced over the lazy ones. A node requests an announced write that
 //! doesn't arrive, which also repairs the tree, so it receives each value about once.
 
-mod silence;
 mod tree;
-mod uplink;
 mod waves;
 
 use std::time::Duration;
@@ -12,7 +10,7 @@ use std::time::Duration;
 use rand::seq::IndexedRandom;
 use rumormill_protocol::{Channel, ClusterShape, Dot, MessageCategory, NodeId, Time};
 
-use self::{silence::Silence, tree::Tree, uplink::Uplink, waves::settle_time};
+use self::{tree::Tree, waves::settle_time};
 use super::{
     CostEstimate, StrategyDefinition, SyncSetting, first_write_warm_up,
     recent::{RumorWindow, rounds_ago},
@@ -53,6 +51,22 @@ const ANNOUNCE_BATCH: u64 = 64;
 const PACKETS_PER_WRITE: f64 = 2.0;
 /// Packets per node per batch interval, when every link of the tree carries a batch.
 const PACKETS_PER_BATCH_INTERVAL: f64 = 3.0;
+
+/// The estimates follow about this many recent gaps.
+const SMOOTHING: u32 = 16;
+
+/// In the long run, the timer fires at most once per this many pushes. Every burst ends in a false alarm.
+const PUSHES_PER_ALARM: u32 = 32;
+/// How many alarms may come sooner than that.
+const SPARE_ALARMS: u32 = 6;
+
+/// Saturation that lasts this long is more than a burst.
+const SATURATION_TIME: Duration = Duration::from_secs(2);
+/// It takes longer if writes reach us late too, since the cause may then be elsewhere.
+const CONGESTED_SATURATION_TIME: Duration = Duration::from_secs(8);
+
+/// How long a node that couldn't keep up with its children takes only one.
+const SLOW_TIME: Duration = Duration::from_secs(600);
 
 #[derive(Debug, Default)]
 struct DeltaTree {
@@ -300,5 +314,103 @@ fn cost(config: &Config, _: &ClusterShape) -> CostEstimate {
         packets_per_write: PACKETS_PER_WRITE,
         write_packets_per_second_max: PACKETS_PER_BATCH_INTERVAL / config.batch_interval.as_secs_f64(),
         ..CostEstimate::default()
+    }
+}
+
+/// Estimates the time between pushes as TCP estimates round trips (RFC 6298).
+#[derive(Debug, Default)]
+struct Silence {
+    last_push_at: Option<Time>,
+    samples: u32,
+    mean_gap: Duration,
+    deviation: Duration,
+    /// When the next push is overdue.
+    deadline: Option<Time>,
+    /// How long after the deadline the timer fires a second time.
+    retry: Option<Duration>,
+    /// When the timer last fired in this silence.
+    fired_at: Option<Time>,
+    /// How many more pushes it takes to pay for the alarms so far.
+    debt: u32,
+}
+
+impl Silence {
+    /// Restarts the timer with at least `timeout_min`, or stops it if writes are too rare for `timeout_max`.
+    fn record_push(&mut self, now: Time, timeout_min: Duration, timeout_max: Duration) {
+        let Some(last) = self.last_push_at.replace(now) else { return };
+        let gap = now.since(last).min(timeout_max);
+        self.samples = SMOOTHING.min(self.samples + 1);
+        let smooth = |old: Duration, new: Duration| (old * (self.samples - 1) + new) / self.samples;
+        self.deviation = smooth(self.deviation, gap.abs_diff(self.mean_gap));
+        self.mean_gap = smooth(self.mean_gap, gap);
+
+        let timeout = (self.mean_gap + (4 * self.deviation).max(self.mean_gap)).max(timeout_min);
+        self.debt = self.debt.saturating_sub(1);
+        let is_useful = timeout < timeout_max && self.debt < SPARE_ALARMS * PUSHES_PER_ALARM;
+        self.deadline = is_useful.then(|| now + timeout);
+        self.retry = Some(timeout / 2);
+        self.fired_at = None;
+    }
+
+    /// Returns `true` up to twice in each silence, because the first peer that we turn to may be cut off too.
+    fn poll_overdue(&mut self, now: Time) -> bool {
+        let is_overdue = self.deadline.is_some_and(|at| at <= now);
+        if is_overdue {
+            self.fired_at = Some(now);
+            self.debt += PUSHES_PER_ALARM;
+            self.deadline = self.retry.take().map(|delay| now + delay);
+        }
+        is_overdue
+    }
+
+    fn has_fired_within(&self, now: Time, time: Duration) -> bool {
+        self.fired_at.is_some_and(|at| now.since(at) <= time)
+    }
+}
+
+/// Limits a slow node's share of the forwarding, as Thicket does (Ferreira, Leitão and Rodrigues, SRDS 2010).
+#[derive(Debug, Default)]
+struct Uplink {
+    saturated_since: Option<Time>,
+    slow_until: Time,
+}
+
+impl Uplink {
+    fn child_slots(&self, cx: &Context) -> usize {
+        if cx.now < self.slow_until { 1 } else { cx.config.children }
+    }
+
+    /// Whether we can afford another eager link. A queue on our uplink delays our acknowledgments, and with them
+    /// the writes that we receive, so grafting around that delay would only make it worse.
+    fn has_capacity(&self, replica: &Replica, cx: &Context) -> bool {
+        cx.now >= self.slow_until
+            && !replica.is_congested(cx)
+            && !cx.links.peers().any(|peer| replica.is_saturated(peer))
+    }
+}
+
+impl DeltaTree {
+    /// Prunes all links but two if our uplink holds up the tree. Each write then leaves this node once.
+    ///
+    /// One saturated link may just lead to a slow receiver. If our parent is saturated too, the whole cluster
+    /// probably is, and moving children around would only add duplicates.
+    fn shed_children_if_slow(&mut self, replica: &mut Replica, cx: &mut Context) {
+        let saturated = self.tree.links().filter(|peer| replica.is_saturated(*peer)).count();
+        let upstream = self.tree.links().next();
+        if saturated == 0 || upstream.is_some_and(|peer| replica.probe_uplink(cx, peer)) {
+            self.uplink.saturated_since = None;
+            return;
+        }
+
+        let since = *self.uplink.saturated_since.get_or_insert(cx.now);
+        let patience =
+            if replica.missing.is_congested(cx.now) { CONGESTED_SATURATION_TIME } else { SATURATION_TIME };
+        if saturated >= 2 && cx.now >= since + patience {
+            self.uplink = Uplink { saturated_since: None, slow_until: cx.now + SLOW_TIME };
+            for peer in self.tree.links().skip(2).collect::<Vec<NodeId>>() {
+                self.tree.remove(peer);
+                self.prune(replica, cx, peer);
+            }
+        }
     }
 }
