@@ -15,7 +15,7 @@ fn a_hundred_nodes_send_9900_pings_per_period_and_9801_after_one_crash() {
     let mut world = warm(100);
     assert_eq!(world.count(seconds(1), &[MessageCategory::Probe]), 100 * 99);
     assert_eq!(world.count(seconds(5), &[MessageCategory::Probe]), 5 * 100 * 99);
-    world.crash(17);
+    world.crash(NodeId(17));
     // The count is the same before and after the member is declared dead.
     assert_eq!(world.count(seconds(1), &[MessageCategory::Probe]), 99 * 99);
     world.run(seconds(12));
@@ -43,7 +43,7 @@ fn each_observer_detects_a_crash_in_the_expected_time() {
     let mut world = warm(100);
     world.run(Duration::from_millis(123));
     let crashed = world.now;
-    world.crash(50);
+    world.crash(NodeId(50));
     world.run(seconds(12));
 
     let suspected = world.times(Event::Suspected(NodeId(50)));
@@ -68,7 +68,7 @@ fn each_observer_detects_a_crash_in_the_expected_time() {
 fn the_cluster_works_after_any_single_crash() {
     for victim in 0..6 {
         let mut world = warm(6);
-        world.crash(victim);
+        world.crash(NodeId(victim));
         world.run(seconds(8));
         assert_eq!(only(&world.statuses(victim)), Status::Dead);
 
@@ -78,7 +78,7 @@ fn the_cluster_works_after_any_single_crash() {
         world.run(seconds(1));
         assert_eq!(only(&world.versions(writer)), BOOT_VERSION + 1);
 
-        world.crash(next);
+        world.crash(NodeId(next));
         world.run(seconds(8));
         assert_eq!(only(&world.statuses(next)), Status::Dead);
         assert!(world.live().all(|(_, node)| node.view().alive() == 4));
@@ -97,7 +97,7 @@ fn every_write_reaches_all_nodes_once_after_one_delay() {
         assert_eq!(only(&world.versions(round)), BOOT_VERSION + 2);
     }
     world.run(seconds(2));
-    assert_eq!(world.sent_by_category[MessageCategory::Delta.index()], 10 * 2 * 19);
+    assert_eq!(world.observer.sent_by_category[MessageCategory::Delta.index()], 10 * 2 * 19);
 }
 
 #[test]
@@ -107,8 +107,8 @@ fn a_restarted_node_returns_with_a_new_generation_and_its_writes() {
     world.put(7, "k1");
     world.run(seconds(1));
 
-    world.crash(3);
-    world.crash(7);
+    world.crash(NodeId(3));
+    world.crash(NodeId(7));
     world.run(seconds(8));
     assert_eq!(only(&world.statuses(3)), Status::Dead);
 
@@ -138,7 +138,7 @@ fn a_restarted_node_returns_with_a_new_generation_and_its_writes() {
 #[test]
 fn a_quick_restart_is_detected() {
     let mut world = warm(5);
-    world.crash(2);
+    world.crash(NodeId(2));
     world.restart(2, 1, &[0, 1]);
     world.run(seconds(2));
     assert_eq!(world.times(Event::Alive(NodeId(2))).len(), 4);
@@ -151,7 +151,7 @@ fn a_quick_restart_is_detected() {
 #[test]
 fn messages_of_an_earlier_generation_are_ignored() {
     let mut world = warm(5);
-    world.crash(2);
+    world.crash(NodeId(2));
     world.restart(2, 1, &[0]);
     world.run(seconds(2));
 
@@ -194,7 +194,7 @@ fn nodes_that_join_through_different_seeds_know_each_other_and_all_writes() {
 #[test]
 fn a_member_that_left_has_not_failed_and_gets_no_pings() {
     let mut world = warm(10);
-    world.command(4, Command::Leave);
+    world.command(NodeId(4), Command::Leave);
     world.run(seconds(2));
     assert_eq!((world.times(Event::Left(NodeId(4))).len(), world.failure_event_count()), (9, 0));
     world.nodes[4] = None;
@@ -202,7 +202,7 @@ fn a_member_that_left_has_not_failed_and_gets_no_pings() {
     assert_eq!(world.count(seconds(2), &[MessageCategory::Probe]), 2 * 9 * 8);
 
     // A node that joins later knows that the member has left.
-    world.crash(5);
+    world.crash(NodeId(5));
     world.restart(5, 1, &[0]);
     world.run(seconds(2));
     assert_eq!(only(&world.statuses(4)), Status::Left);
@@ -252,12 +252,12 @@ fn invalid_messages_and_unknown_senders_change_nothing() {
 fn equal_seeds_give_equal_events() {
     let events = |seed| {
         let mut world = World::<AllToAll>::warm(12, &BaselineTiming::default(), seed);
-        world.crash(3);
+        world.crash(NodeId(3));
         world.put(5, "k1");
         world.run(seconds(9));
         world.restart(3, 1, &[1]);
         world.run(seconds(3));
-        (world.events, world.sent_by_category)
+        (world.events, world.observer.sent_by_category)
     };
     assert_eq!(events(1), events(1));
     assert_ne!(events(1), events(2));

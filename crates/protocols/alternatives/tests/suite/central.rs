@@ -18,7 +18,7 @@ fn an_idle_period_has_one_report_and_one_ack_per_member() {
         assert_eq!(world.count(seconds(4), &[MessageCategory::Probe]), 4 * members);
         assert_eq!(world.count(seconds(4), &MessageCategory::ALL), 4 * 2 * members);
         assert!(world.events.is_empty());
-        world.crash(3);
+        world.crash(NodeId(3));
         world.run(seconds(12));
         assert_eq!(world.count(seconds(4), &MessageCategory::ALL), 4 * 2 * (members - 1));
     }
@@ -33,7 +33,7 @@ fn the_coordinator_detects_a_crash_in_the_expected_time_and_the_others_one_perio
     for victim in 1..100 {
         let mut world = warm(100);
         let crashed = world.now;
-        world.crash(victim);
+        world.crash(NodeId(victim));
         world.run(seconds(12));
 
         let member = NodeId(victim);
@@ -57,9 +57,9 @@ fn the_coordinator_detects_a_crash_in_the_expected_time_and_the_others_one_perio
 #[test]
 fn without_the_coordinator_crashes_go_undetected_and_writes_do_not_spread() {
     let mut world = warm(10);
-    world.crash(0);
+    world.crash(NodeId(0));
     world.run(seconds(1));
-    world.crash(4);
+    world.crash(NodeId(4));
     world.put(5, "k1");
     world.run(seconds(60));
 
@@ -94,8 +94,8 @@ fn a_restarted_member_returns_with_a_new_generation_and_all_writes() {
     world.put(7, "k1");
     world.run(seconds(2));
 
-    world.crash(3);
-    world.crash(7);
+    world.crash(NodeId(3));
+    world.crash(NodeId(7));
     world.run(seconds(9));
     assert_eq!(only(&world.statuses(3)), Status::Dead);
 
@@ -120,7 +120,7 @@ fn a_restarted_coordinator_gets_all_members_and_their_writes() {
     let mut world = warm(8);
     world.put(2, "k1");
     world.run(seconds(2));
-    world.crash(0);
+    world.crash(NodeId(0));
     world.put(3, "k1");
     world.run(seconds(10));
 
@@ -134,7 +134,7 @@ fn a_restarted_coordinator_gets_all_members_and_their_writes() {
         assert_eq!(only(&world.versions(writer)), BOOT_VERSION + 1);
     }
 
-    world.crash(5);
+    world.crash(NodeId(5));
     world.put(1, "k1");
     world.run(seconds(9));
     assert_eq!((only(&world.statuses(5)), only(&world.versions(1))), (Status::Dead, BOOT_VERSION + 1));
@@ -186,7 +186,7 @@ fn a_node_can_join_through_an_ordinary_member() {
 #[test]
 fn a_graceful_leave_is_not_a_failure() {
     let mut world = warm(10);
-    world.command(4, Command::Leave);
+    world.command(NodeId(4), Command::Leave);
     world.run(seconds(9));
     assert_eq!((world.times(Event::Left(NodeId(4))).len(), world.failure_event_count()), (9, 0));
     world.nodes[4] = None;
@@ -197,7 +197,7 @@ fn a_graceful_leave_is_not_a_failure() {
 #[test]
 fn members_send_no_reports_to_a_coordinator_that_left() {
     let mut world = warm(6);
-    world.command(0, Command::Leave);
+    world.command(NodeId(0), Command::Leave);
     world.run(seconds(2));
     assert_eq!((only(&world.statuses(0)), world.failure_event_count()), (Status::Left, 0));
     assert_eq!(world.count(seconds(5), &MessageCategory::ALL), 0);
@@ -247,12 +247,12 @@ fn invalid_messages_and_unknown_senders_change_nothing() {
 fn equal_seeds_give_equal_events() {
     let events = |seed| {
         let mut world = World::<Central>::warm(12, &CentralConfig::default(), seed);
-        world.crash(3);
+        world.crash(NodeId(3));
         world.put(5, "k1");
         world.run(seconds(9));
         world.restart(3, 1, &[1]);
         world.run(seconds(3));
-        (world.events, world.sent_by_category)
+        (world.events, world.observer.sent_by_category)
     };
     assert_eq!(events(1), events(1));
     assert_ne!(events(1), events(2));

@@ -19,10 +19,11 @@ fn warm(count: u32) -> World<Foca> {
 #[test]
 fn an_idle_node_only_probes_one_member_per_period() {
     let mut world = warm(50);
-    let before = world.sent_by_category;
+    let before = world.observer.sent_by_category;
     world.run(seconds(20));
-    let sent_by_category =
-        |category: MessageCategory| world.sent_by_category[category.index()] - before[category.index()];
+    let sent_by_category = |category: MessageCategory| {
+        world.observer.sent_by_category[category.index()] - before[category.index()]
+    };
     assert_eq!(
         (sent_by_category(MessageCategory::Probe), sent_by_category(MessageCategory::Ack)),
         (50 * 20, 50 * 20)
@@ -41,7 +42,7 @@ fn all_nodes_detect_a_crash_in_the_expected_time() {
     let mut world = warm(50);
     world.run(Duration::from_millis(123));
     let crashed = world.now;
-    world.crash(7);
+    world.crash(NodeId(7));
     world.run(seconds(40));
     assert_eq!(only(&world.statuses(7)), Status::Dead);
 
@@ -100,14 +101,14 @@ fn all_nodes_learn_of_joins_restarts_and_leaves() {
     let alive = |world: &World<Foca>| world.live().map(|(_, node)| node.view().alive()).collect::<Vec<_>>();
     assert_eq!(alive(&world), [12; 12]);
 
-    world.crash(5);
+    world.crash(NodeId(5));
     world.run(seconds(1));
     world.restart(5, 1, &[1]);
     world.run(seconds(60));
     assert_eq!(alive(&world), [12; 12]);
     assert!(world.live().all(|(_, node)| node.view().generation_of(NodeId(5)) == 1));
 
-    world.command(4, Command::Leave);
+    world.command(NodeId(4), Command::Leave);
     world.run(seconds(20));
     assert_eq!(
         only(
@@ -139,7 +140,7 @@ fn an_indirect_probe_of_our_next_generation_sends_nothing_to_ourselves() {
 fn equal_seeds_give_equal_events() {
     let events = || {
         let mut world = warm(20);
-        world.crash(3);
+        world.crash(NodeId(3));
         world.put(4, "a");
         world.run(seconds(20));
         world.events

@@ -77,17 +77,21 @@ fn encoding_without_serf_matches_the_go_library() {
 #[test]
 fn an_idle_node_sends_one_ping_and_one_ack_per_second_and_sometimes_its_table() {
     let mut world = warm(50);
-    let before = world.sent_by_category;
+    let before = world.observer.sent_by_category;
     world.run(seconds(120));
-    let sent_by_category =
-        |category: MessageCategory| world.sent_by_category[category.index()] - before[category.index()];
+    let sent_by_category = |category: MessageCategory| {
+        world.observer.sent_by_category[category.index()] - before[category.index()]
+    };
     assert_eq!(
         (sent_by_category(MessageCategory::Probe), sent_by_category(MessageCategory::Ack)),
         (50 * 120, 50 * 120)
     );
     // With 33 to 64 nodes, each starts a push/pull every 60 s, which takes two messages.
     assert_eq!(sent_by_category(MessageCategory::Members), 2 * 50 * 2);
-    assert_eq!(world.sent_by_category.iter().sum::<usize>() - before.iter().sum::<usize>(), 50 * (240 + 4));
+    assert_eq!(
+        world.observer.sent_by_category.iter().sum::<usize>() - before.iter().sum::<usize>(),
+        50 * (240 + 4)
+    );
     assert!(world.events.is_empty(), "{:?}", world.events);
 }
 
@@ -97,9 +101,9 @@ fn simultaneous_push_pulls_do_not_loop_forever() {
     let config = MemberlistSettings { push_pull_interval, ..agent() };
     let mut world = World::<Memberlist>::warm(2, &config.into(), 1);
     world.run(seconds(2));
-    let before = world.sent_by_category[MessageCategory::Members.index()];
+    let before = world.observer.sent_by_category[MessageCategory::Members.index()];
     world.run(seconds(1));
-    let tables = world.sent_by_category[MessageCategory::Members.index()] - before;
+    let tables = world.observer.sent_by_category[MessageCategory::Members.index()] - before;
     // Each node sends at most 100 requests, each with at most one response.
     assert!(tables <= 2 * 2 * 100, "{tables}");
 }
@@ -119,7 +123,7 @@ fn a_seed_responds_to_a_restarted_node_even_shortly_after_an_exchange() {
     let mut world = World::<Memberlist>::warm(2, &config.into(), 1);
     // Wait until each node has completed one push/pull.
     let sent_by_category =
-        |world: &World<Memberlist>| world.sent_by_category[MessageCategory::Members.index()];
+        |world: &World<Memberlist>| world.observer.sent_by_category[MessageCategory::Members.index()];
     while sent_by_category(&world) < 4 {
         world.run(seconds(1));
     }
@@ -135,7 +139,7 @@ fn a_crashed_node_is_declared_dead_within_the_suspicion_timeouts() {
         let mut world = warm(nodes);
         world.run(Duration::from_millis(123));
         let crashed = world.now;
-        world.crash(7);
+        world.crash(NodeId(7));
         world.run(seconds(60));
         assert_eq!(only(&world.statuses(7)), Status::Dead);
 
@@ -183,7 +187,10 @@ fn an_event_reaches_all_others_once_and_a_long_one_is_rejected() {
         world.put(turn, "key");
         world.run(Duration::from_millis(300));
     }
-    world.command(9, Command::Put { request_id: 1, key: "key".into(), value: [1; 500].as_slice().into() });
+    world.command(
+        NodeId(9),
+        Command::Put { request_id: 1, key: "key".into(), value: [1; 500].as_slice().into() },
+    );
     world.run(seconds(120));
 
     for writer in (0..5).map(NodeId) {
@@ -233,14 +240,14 @@ fn members_join_through_a_seed_restart_and_leave() {
         |world: &World<Memberlist>| world.live().map(|(_, node)| node.view().alive()).collect::<Vec<_>>();
     assert_eq!(alive(&world), [40; 40]);
 
-    world.crash(5);
+    world.crash(NodeId(5));
     world.run(seconds(1));
     world.restart(5, 1, &[1]);
     world.run(seconds(30));
     assert_eq!(alive(&world), [40; 40]);
     assert!(world.live().all(|(_, node)| node.view().generation_of(NodeId(5)) == 1));
 
-    world.command(4, Command::Leave);
+    world.command(NodeId(4), Command::Leave);
     world.run(seconds(30));
     let others = world.live().filter(|(node, _)| *node != 4);
     assert_eq!(only(&others.map(|(_, node)| node.view().status(NodeId(4))).collect()), Status::Left);
@@ -253,7 +260,7 @@ fn agents_with_the_tags_of_consul_join_and_restart() {
     let mut world = World::<Memberlist>::unstarted(5, &config.into(), 1);
     (0..5).for_each(|node| world.join(node, &[0]));
     world.run(seconds(120));
-    world.crash(3);
+    world.crash(NodeId(3));
     world.run(seconds(1));
     world.restart(3, 1, &[0]);
     world.run(seconds(120));
@@ -266,7 +273,7 @@ fn a_leave_becomes_known_while_other_nodes_leave() {
     let mut world = warm(40);
     let started_at = world.now;
     for node in 0..20 {
-        world.command(node, Command::Leave);
+        world.command(NodeId(node), Command::Leave);
         world.run(Duration::from_millis(200));
     }
     world.run(seconds(5));
@@ -303,14 +310,14 @@ fn without_serf_members_join_restart_and_leave() {
     world.run(seconds(120));
     assert!(world.live().all(|(_, node)| node.view().alive() == 20));
 
-    world.crash(5);
+    world.crash(NodeId(5));
     world.run(seconds(1));
     world.restart(5, 1, &[1]);
     world.run(seconds(30));
     assert!(world.live().all(|(_, node)| node.view().generation_of(NodeId(5)) == 1));
 
     let started_at = world.now;
-    world.command(4, Command::Leave);
+    world.command(NodeId(4), Command::Leave);
     world.run(seconds(60));
     let left = world.times(Event::Left(NodeId(4)));
     assert_eq!(left.len(), 19);
@@ -337,8 +344,8 @@ fn without_serf_a_node_that_missed_a_write_gets_it_with_a_push_pull() {
     assert_eq!(world.times(received).len(), 5);
 
     let put = |bytes: usize| Command::Put { request_id: 1, key: "key".into(), value: vec![1; bytes].into() };
-    world.command(1, put(1_300));
-    world.command(1, put(1_400));
+    world.command(NodeId(1), put(1_300));
+    world.command(NodeId(1), put(1_400));
     world.run(seconds(10));
     assert_eq!(world.times(Event::Received(Dot { writer: NodeId(1), counter: BOOT_VERSION + 1 })).len(), 5);
     assert_eq!(world.times(Event::Rejected { request_id: 1, rejection: RejectReason::ValueLength }).len(), 1);
@@ -385,7 +392,7 @@ fn missed_probe_ticks_are_coalesced() {
 fn equal_seeds_give_equal_events() {
     let events = || {
         let mut world = warm(20);
-        world.crash(3);
+        world.crash(NodeId(3));
         world.put(4, "a");
         world.run(seconds(20));
         world.events
@@ -462,7 +469,7 @@ fn ping_before_dead_does_not_delay_detection() {
     let fixed = MemberlistSettings { ping_before_dead: Switch::On, ..agent() };
     let mut world = World::<Memberlist>::warm(20, &fixed.into(), 1);
     world.run(Duration::from_millis(123));
-    world.crash(7);
+    world.crash(NodeId(7));
     world.run(seconds(60));
     assert_eq!(only(&world.statuses(7)), Status::Dead);
 

@@ -21,7 +21,7 @@ fn a_joining_node_gets_the_state_once_without_waiting_for_a_round() {
 
         let joined = world.nodes[10].as_ref().expect("the node is running");
         assert!((0..10).all(|writer| joined.view().version(NodeId(writer)) == 3), "{config:?}");
-        assert_eq!(world.values, 30, "{config:?}");
+        assert_eq!(world.observer.values, 30, "{config:?}");
     }
 }
 
@@ -65,11 +65,11 @@ fn returning_nodes_catch_up_within_two_seconds() {
 #[test]
 fn the_tree_heals_a_partition_with_few_duplicates() {
     let mut world = healed_cluster(&with_sync("delta-tree"), NODES / 2);
-    let values_before = world.values;
+    let values_before = world.observer.values;
     world.run(Duration::from_secs(20));
 
     assert!(world.ids().all(|node| has_all_writes(&world, node)));
     let missed = NODES * NODES / 2 * WRITES_PER_NODE;
-    let copies = (world.values - values_before) as f64 / f64::from(missed);
+    let copies = (world.observer.values - values_before) as f64 / f64::from(missed);
     assert!(copies < 1.5, "{copies}");
 }

@@ -147,12 +147,12 @@ fn node_declared_dead_during_an_outage_refutes_and_rejoins() {
 fn two_ends_that_disagree_about_their_connection_stop_sending_hellos() {
     let mut world = World::warm(2, &with_sync("delta-tree"));
     world.run(Duration::from_secs(1));
-    let before = world.hellos;
+    let before = world.observer.hellos;
 
     // One end sees a second `Up`, as happens when both dial simultaneously.
     world.notify_link(NodeId(0), NodeId(1), ConnectionEvent::Up);
     world.run(Duration::from_secs(5));
-    assert!(world.hellos - before <= 3, "{} hellos", world.hellos - before);
+    assert!(world.observer.hellos - before <= 3, "{} hellos", world.observer.hellos - before);
 
     world.command(NodeId(0), put("k1"));
     world.command(NodeId(1), put("k1"));

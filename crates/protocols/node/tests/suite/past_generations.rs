@@ -146,9 +146,9 @@ fn a_later_node_never_learns_of_an_expired_member_and_agrees_with_its_peers() {
         join(world);
         world.run(seconds(20));
 
-        let tables = world.bytes[&MessageCategory::Members];
+        let tables = world.observer.bytes[&MessageCategory::Members];
         world.run(seconds(40));
-        assert_eq!(world.bytes[&MessageCategory::Members], tables);
+        assert_eq!(world.observer.bytes[&MessageCategory::Members], tables);
         let later = world.live().last().expect("the new node is running");
         assert_eq!(later.view().status(WRITER), Status::Unknown);
         assert_eq!(later.stored_write_count(WRITER), 0);

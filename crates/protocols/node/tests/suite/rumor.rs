@@ -113,6 +113,6 @@ fn writes_respect_the_retransmit_limit() {
     }
 
     let limit = config.retransmissions(NODES as usize);
-    let copies = world.values as f64 / (WRITES * NODES as usize) as f64;
+    let copies = world.observer.values as f64 / (WRITES * NODES as usize) as f64;
     assert!((0.8..=1.2).contains(&(copies / limit as f64)), "{copies} copies, expected {limit}");
 }

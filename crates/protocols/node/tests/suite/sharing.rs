@@ -50,7 +50,10 @@ fn shared_cache_and_skipped_encoding_change_no_output() {
             let shared_cache = Some(Arc::new(SharedCache::default()));
             let shared = run_scenario(&Config { shared_cache, ..config.clone() }, skip_encoding);
             assert_eq!(shared.events, alone.events, "skip_encoding {skip_encoding}, {config:?}");
-            assert_eq!(shared.trace, alone.trace, "skip_encoding {skip_encoding}, {config:?}");
+            assert_eq!(
+                shared.observer.trace, alone.observer.trace,
+                "skip_encoding {skip_encoding}, {config:?}"
+            );
 
             for (left, right) in shared.live().zip(alone.live()) {
                 for member in (0..49).map(NodeId) {

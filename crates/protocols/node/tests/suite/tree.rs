@@ -13,7 +13,7 @@ const NODES: u32 = 100;
 fn spread(world: &mut World, writes: u32, interval: Duration) -> (Vec<Duration>, f64) {
     let live = world.live().count();
     let before = world.events.len();
-    let values = world.values;
+    let values = world.observer.values;
 
     let mut written = Vec::new();
     for number in 0..writes {
@@ -35,7 +35,7 @@ fn spread(world: &mut World, writes: u32, interval: Duration) -> (Vec<Duration>,
         took.extend(arrivals.into_iter().max());
     }
 
-    (took, (world.values - values) as f64 / f64::from(writes) / (live - 1) as f64)
+    (took, (world.observer.values - values) as f64 / f64::from(writes) / (live - 1) as f64)
 }
 
 #[test]
@@ -58,7 +58,7 @@ fn along_a_tree_each_node_receives_a_write_once_and_immediately() {
 /// Like [`spread`], but with several writes in flight at once. The latencies are sorted.
 fn stream(world: &mut World, writes: u32, interval: Duration) -> (Vec<Duration>, f64) {
     let before = world.events.len();
-    let values = world.values;
+    let values = world.observer.values;
     for number in 0..writes {
         world.command(NodeId(number * 37 % NODES), put(&format!("k{number}")));
         world.run(interval);
@@ -81,7 +81,7 @@ fn stream(world: &mut World, writes: u32, interval: Duration) -> (Vec<Duration>,
     assert!(written.values().all(|(.., nodes)| *nodes == NODES - 1), "every node applies it exactly once");
     let mut took: Vec<Duration> = written.into_values().map(|(_, took, _)| took).collect();
     took.sort_unstable();
-    (took, (world.values - values) as f64 / f64::from(writes) / f64::from(NODES - 1))
+    (took, (world.observer.values - values) as f64 / f64::from(writes) / f64::from(NODES - 1))
 }
 
 #[test]
@@ -150,9 +150,9 @@ fn forged_waves_cause_no_storm_and_writes_still_arrive() {
         }
         world.run(Duration::from_secs(5));
 
-        let announcements = world.bytes[&MessageCategory::Announce];
+        let announcements = world.observer.bytes[&MessageCategory::Announce];
         world.run(Duration::from_secs(5));
-        assert_eq!(world.bytes[&MessageCategory::Announce], announcements);
+        assert_eq!(world.observer.bytes[&MessageCategory::Announce], announcements);
 
         world.command(NodeId(4), put("later"));
         world.run(Duration::from_secs(10));
