@@ -1,6 +1,26 @@
-//! The rumormill command-line interface, as a library.
+//! A benchmark and load-test harness for gossip protocols.
 //!
-//! To benchmark your own protocol, add it to a [`Registry`] and call [`run_command_line`].
+//! [`simulate`] runs a cluster in virtual time, so a test can assert on its [`metric`]s:
+//!
+//! ```
+//! use rumormill::metric;
+//!
+//! // Crash one of 50 memberlist nodes.
+//! let settings = ["protocol=memberlist", "cluster.nodes=50", "fault.nodes=1"];
+//! let run = rumormill::simulate(&rumormill::standard_registry(), "crash", &settings)?;
+//!
+//! let seconds = run.metrics.number(metric::DETECTION).expect("the crash is detected");
+//! assert!(seconds < 15.0);
+//! # Ok::<(), rumormill::Error>(())
+//! ```
+//!
+//! To benchmark your own protocol, implement the traits in [`protocol`], add it to a [`Registry`] and call
+//! [`run_command_line`].
+//!
+//! Only this crate and `rumormill-protocol` have a public API. The other `rumormill-*` crates are internal and can
+//! change in any release.
+//!
+//! # Internals
 //!
 //! Each subcommand has a module in `commands`, with shared flags in `options`. A command validates its input,
 //! expands it into `cases` on the `backends`, and hands them to `sweep`, which runs

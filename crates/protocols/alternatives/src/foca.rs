@@ -346,10 +346,10 @@ impl Runtime<Peer> for FocaRuntime<'_> {
                 peer.set_status(self.core, Status::Alive);
             }
             Notification::Active if self.core.lifecycle == NodeLifecycle::Joining => {
-                self.core.lifecycle = NodeLifecycle::Running
+                self.core.lifecycle = NodeLifecycle::Running;
             }
             Notification::Idle if self.core.lifecycle == NodeLifecycle::Running => {
-                self.core.lifecycle = NodeLifecycle::Joining
+                self.core.lifecycle = NodeLifecycle::Joining;
             }
             _ => {}
         }

@@ -140,9 +140,9 @@ pub(crate) fn run(args: &HuntArgs, registry: &Registry) -> Result<u8, Error> {
     let mut next = String::new();
     if let Some(first) = report.findings.first().or(report.failing_run.as_ref()) {
         let name = if report.findings.is_empty() { FAILING_NAME } else { SMALLEST_NAME };
-        let mut files = vec![Export::new(&format!("{name}.toml"), first.file.clone())];
+        let mut files = vec![Export::new(format!("{name}.toml"), first.file.clone())];
         for (index, finding) in report.findings.iter().enumerate().skip(1) {
-            files.push(Export::new(&file_name(index), finding.file.clone()));
+            files.push(Export::new(file_name(index), finding.file.clone()));
         }
 
         // Save the scenario files even if the replay fails.

@@ -73,7 +73,7 @@ pub(crate) fn text(args: &KeysArgs, protocols: &Protocols) -> Result<String, Err
             return Error::input(format!("`{word}` is a metric, not a scenario key"))
                 .hint("`rumormill keys metrics --all` describes all metrics");
         }
-        Error::from(error).hint("`rumormill keys` lists all keys, and `rumormill keys metrics` the metrics")
+        error.hint("`rumormill keys` lists all keys, and `rumormill keys metrics` the metrics")
     })?;
     // A word that is also the name of a top-level key, such as `seed`, remains a search.
     let is_named = |key: &ScenarioKey| {
