@@ -3,7 +3,8 @@
 //! [`Sim`] is the backend, and [`simulate()`] is a convenience wrapper for tests:
 //!
 //! ```
-//! use rumormill_coordinator::{Error, Registry};
+//! use rumormill_coordinator::Registry;
+//! use rumormill_protocol::Error;
 //!
 //! fn main() -> Result<(), Error> {
 //!     let registry = Registry::new([rumormill_node::all()]);

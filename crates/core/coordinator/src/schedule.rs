@@ -196,6 +196,7 @@ mod tests {
             let mut scenario = scenario();
             scenario = scenario
                 .derive(|settings| {
+                    settings.faults.clear();
                     settings.workload.writes_per_second = per_second;
                     settings.phases.measure = Duration::from_millis(measure_ms);
                 })

@@ -299,6 +299,6 @@ mod tests {
     fn checked_in_schema_is_up_to_date() {
         let schema = SchemaSettings::draft2020_12().into_generator().into_root_schema_for::<Run>();
         let text = serde_json::to_string_pretty(&schema).expect("serialization cannot fail");
-        expect_file!["../../../../../docs/reference/result.schema.json"].assert_eq(&(text + "\n"));
+        expect_file!["../../../../docs/reference/result.schema.json"].assert_eq(&(text + "\n"));
     }
 }

@@ -271,7 +271,7 @@ fn results_from_an_older_version_are_rejected_with_a_hint() {
         hint: read it with the version that saved it, or repeat the benchmark with a new `--out`
         error: refusing to overwrite `old/summary.json`: summary.json was saved by an older version of rumormill (schema version 1)
         hint: choose another directory with `--out`, or move this one away
-        error: old/result.json: invalid result file: saved by an older version of rumormill (schema version 3)
+        error: old/result.json: the file was saved by an older version of rumormill (schema version 3)
         hint: read it with the version that saved it, or repeat the benchmark with a new `--out`
     "#]].assert_eq(&messages);
 }

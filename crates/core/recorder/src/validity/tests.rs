@@ -177,7 +177,20 @@ fn a_healthy_run_is_valid_without_warnings() {
 fn lag_warns_above_25_ms_and_saturates_above_100_ms() {
     let with_lag =
         |p99| with(|run, _| run.metrics.set(metric::LAG.at(Statistic::P99), Duration::from_micros(p99)));
-    expect![[""]].assert_eq(&described(&[25_000, 25_001, 100_000, 100_001].map(with_lag)));
+    expect![[r#"
+        [valid]
+        [valid cpu-overload]
+        Scheduler lag was 25.0 ms (p99), which is included in all latencies.
+          Run fewer nodes.
+        [valid cpu-overload]
+        Scheduler lag was 100 ms (p99), which is included in all latencies.
+          Late nodes also coalesce messages, which can lower bandwidth by 3% or more.
+          Run fewer nodes.
+        [saturated cpu-overload]
+        Scheduler lag was 100 ms (p99), so both latency and bandwidth depend on this machine.
+          Run fewer nodes.
+    "#]]
+    .assert_eq(&described(&[25_000, 25_001, 100_000, 100_001].map(with_lag)));
 }
 
 /// The first three rows are measured runs. With the stepped clock, they converge after 16 ms, 10.5 s and at
@@ -266,7 +279,13 @@ fn short_stalls_warn_if_they_change_a_percentile() {
     };
 
     // Two stalls of 0.44 s among 20 writes.
-    expect![[""]].assert_eq(&described(&[changed(297_000, 1_300)]));
+    expect![[r#"
+        [valid stall]
+        Threads stalled briefly.
+          Without the stalls, p99 convergence latency would be 1.30 ms instead of 297 ms.
+          Rerun on an idle machine, without pausing the process or suspending the machine.
+    "#]]
+    .assert_eq(&described(&[changed(297_000, 1_300)]));
     assert_eq!(outcome(&changed(1_300, 1_300)), VALID);
     // A failure that takes 9 s to detect hardly depends on them.
     assert_eq!(outcome(&changed(9_440_000, 9_000_000)), VALID);
@@ -284,7 +303,17 @@ fn one_stall_makes_a_run_saturated() {
                 .push(Stall { began: second(at), lasted: Duration::from_secs(5) });
         })
     };
-    expect![[""]].assert_eq(&described(&[17, 1].map(stalled)));
+    expect![[r#"
+        [saturated stall]
+        A process stalled for 5.00 s, 7.00 s into the measure phase.
+          This inflates latencies and may have caused false suspicions.
+          Rerun on an idle machine, without pausing the process or suspending the machine.
+        [valid stall]
+        A process stalled for 5.00 s, 1.00 s into the boot phase.
+          This inflates the boot times.
+          Rerun on an idle machine, without pausing the process or suspending the machine.
+    "#]]
+    .assert_eq(&described(&[17, 1].map(stalled)));
 }
 
 #[test]
@@ -295,10 +324,33 @@ fn a_busy_machine_warns_above_65_percent_and_saturates_only_programs() {
             setup.settings.push(on);
         })
     };
-    expect![[""]].assert_eq(&described(
+    expect![[r#"
+        [valid]
+        [valid cpu-overload]
+        The machine's CPU utilization was 66.0%, so a burst may overload it.
+          Run fewer nodes (about 98 fit on this machine).
+        [valid cpu-overload]
+        The machine's CPU utilization was 90.0%, so a burst may overload it.
+          Run fewer nodes (about 71 fit on this machine).
+        [valid cpu-overload]
+        The machine's CPU utilization was 100%, so a burst may overload it.
+          Run fewer nodes (about 64 fit on this machine).
+        [valid unknown-load]
+        CPU utilization is not available on this machine, so overload can only be detected from scheduler lag.
+          Run on Linux to check both.
+    "#]]
+    .assert_eq(&described(
         &[Some(0.65), Some(0.66), Some(0.90), Some(1.0), None].map(|fraction| busy(fraction, "on=local")),
     ));
-    expect![[""]].assert_eq(&described(&[
+    expect![[r#"
+        [saturated cpu-overload, latency only]
+        The machine's CPU utilization was 91.0%, which leaves no headroom for bursts.
+          Run fewer nodes (about 70 fit on this machine).
+        [valid background-load]
+        Other programs used 11.0% of the machine's CPU.
+          Stop other programs and rerun.
+    "#]]
+    .assert_eq(&described(&[
         busy(Some(0.91), "on=programs"),
         with(|run, _| run.details.usage.other_cpu_fraction = Some(0.11)),
     ]));
@@ -342,10 +394,30 @@ fn any_swap_in_marks_the_run_saturated() {
 #[test]
 fn waiting_for_memory_warns_above_1_percent_and_saturates_above_5() {
     let waiting = |fraction| with(|run, _| run.details.usage.memory_stalled_fraction = fraction);
-    expect![[""]].assert_eq(&described(&[None, Some(0.01), Some(0.02), Some(0.05), Some(0.06)].map(waiting)));
+    expect![[r#"
+        [valid]
+        [valid]
+        [valid low-memory]
+        Processes waited for memory 2.00% of the time.
+          Run fewer nodes, or free memory.
+        [valid low-memory]
+        Processes waited for memory 5.00% of the time.
+          Run fewer nodes, or free memory.
+        [saturated low-memory, latency only]
+        Processes waited for memory 6.00% of the time, which stalls nodes.
+          Run fewer nodes, or free memory.
+    "#]]
+    .assert_eq(&described(&[None, Some(0.01), Some(0.02), Some(0.05), Some(0.06)].map(waiting)));
 
     let left = |bytes| with(|run, _| run.details.usage.memory_available_bytes = bytes);
-    expect![[""]].assert_eq(&described(&[None, Some(1 << 26), Some(1 << 24)].map(left)));
+    expect![[r#"
+        [valid]
+        [valid]
+        [valid low-memory]
+        Only 16.8 MB of memory was free while this run used 268 MB.
+          Run fewer nodes, or free memory.
+    "#]]
+    .assert_eq(&described(&[None, Some(1 << 26), Some(1 << 24)].map(left)));
 }
 
 #[test]
@@ -368,7 +440,23 @@ fn memory_pressure_hint_estimates_how_many_nodes_fit() {
 #[test]
 fn kernel_drops_warn_from_the_first_and_saturate_above_one_in_a_thousand() {
     let dropping = |dropped| with(|run, _| run.details.transport.kernel_drops = dropped);
-    expect![[""]].assert_eq(&described(&[1, 100, 101, 1_001].map(dropping)));
+    expect![[r#"
+        [valid kernel-drops]
+        The kernel dropped 1 of 100,000 packets because socket buffers were full.
+          Raise net.core.rmem_max and net.core.wmem_max, and check the firewall.
+        [valid kernel-drops]
+        The kernel dropped 100 of 100,000 packets because socket buffers were full.
+          Raise net.core.rmem_max and net.core.wmem_max, and check the firewall.
+        [saturated kernel-drops, latency only]
+        The kernel dropped 101 of 100,000 packets, adding loss that is not part of the scenario.
+          Raise net.core.rmem_max and net.core.wmem_max, and check the firewall.
+          If that doesn't help, run fewer nodes.
+        [saturated kernel-drops]
+        The kernel dropped 1,001 of 100,000 packets, adding loss that is not part of the scenario.
+          Raise net.core.rmem_max and net.core.wmem_max, and check the firewall.
+          If that doesn't help, run fewer nodes.
+    "#]]
+    .assert_eq(&described(&[1, 100, 101, 1_001].map(dropping)));
 }
 
 #[test]
@@ -394,7 +482,29 @@ fn a_run_with_missing_data_is_invalid() {
         |run, _| run.details.transport.packets_sent = 0,
         |run, _| run.metrics.set(metric::WRITES, 0),
     ];
-    expect![[""]].assert_eq(&described(&changes.map(with)));
+    expect![[r#"
+        [stopped interrupted]
+        The run was interrupted, so the metrics cover only part of it.
+          Let it finish if it has to pass a threshold or `diff`.
+        [stopped interrupted]
+        The run was interrupted, so the metrics cover only part of it.
+          Let it finish if it has to pass a threshold or `diff`.
+        [invalid short-warm-up]
+        Only 99 of 100 nodes had fully joined the cluster when measurement began, so the metrics include part of the boot.
+          Increase phases.warm_up.
+        [invalid node-exited]
+        1 of 100 nodes exited unexpectedly, so the metrics describe a smaller cluster.
+          Check the node logs for the cause, then rerun.
+        [invalid nothing-measured]
+        No packets were sent during the measured phase.
+          Increase phases.measure to more than node.protocol_period.
+        [invalid nothing-measured]
+        No packets were sent during the measured phase.
+          Increase phases.measure to more than node.protocol_period.
+        [invalid rejected-writes]
+        None of the 60 writes scheduled during the measured phase was issued.
+          Adjust the workload to what the nodes accept.
+    "#]].assert_eq(&described(&changes.map(with)));
 
     let idle = with(|run, setup| {
         run.metrics.set(metric::WRITES, 0);
@@ -419,7 +529,47 @@ fn each_quality_problem_causes_one_warning() {
         |run, _| run.metrics.set(metric::KERNEL_TOTAL, 10_101),
         |run, _| run.metrics.set(metric::KERNEL_TOTAL, 9_899),
     ];
-    expect![[""]].assert_eq(&described(&changes.map(with)));
+    expect![[r#"
+        [valid link-drops]
+        1 packet was dropped because they exceeded network.rate or group.uplink_rate.
+          Raise the link rates or reduce the traffic.
+        [valid link-drops]
+        1 packet was dropped because they exceeded network.downlink_rate or group.downlink_rate.
+          Raise the link rates or reduce the traffic.
+        [valid kernel-drops]
+        The kernel failed to send 1 packet because of a full send buffer or a firewall.
+          Raise net.core.rmem_max and net.core.wmem_max, and check the firewall.
+        [valid send-queue-overflow]
+        1 connections were closed because their send queues overflowed.
+          Reduce the state size or sync less often.
+        [valid no-leader]
+        There was no leader during the measured phase, because an election needs a majority and only 0 of 100 members were up.
+        [valid two-leaders]
+        There was more than one leader for a total of 1.00 µs.
+          No fault in the scenario explains this.
+          Please report it with the scenario and seed.
+        [valid conflicting-decisions]
+        Nodes decided conflicting values for 1 slots.
+          No fault in the scenario explains this.
+          Please report it with the scenario and seed.
+        [valid not-converged]
+        When the run ended, one write had not reached all nodes.
+          The affected latencies are lower bounds (marked >).
+          Increase phases.cool_down, or check whether faults, loss or key expiry prevent convergence.
+        [valid unsteady-traffic]
+        Idle traffic still varied by 20.0% between consecutive windows before the warm-up, so rates may depend on when they were measured.
+          Check that they hold with a longer --duration.
+          This warning will remain, even with a longer warm-up.
+        [valid handshake-overhead]
+        QUIC handshakes made up 51.0% of the traffic because nodes kept reconnecting.
+          Allow for this overhead when comparing with a system that uses plain UDP.
+        [valid byte-count-mismatch]
+        The nodes passed 10.0 kB to the kernel, but the kernel counted 10.1 kB.
+          Don't rely on this run's bandwidth until the difference is explained.
+        [valid byte-count-mismatch]
+        The nodes passed 10.0 kB to the kernel, but the kernel counted 9.90 kB.
+          Don't rely on this run's bandwidth until the difference is explained.
+    "#]].assert_eq(&described(&changes.map(with)));
 
     assert_eq!(outcome(&with(|run, _| run.metrics.set(metric::KERNEL_TOTAL, 10_100))), VALID);
 }
@@ -462,7 +612,14 @@ fn many_rejected_writes_cause_a_warning_with_the_reason() {
     assert_eq!(outcome(&with(rejected(0, 380))), VALID);
     assert_eq!(outcome(&with(rejected(3, 377))), VALID);
 
-    expect![[""]].assert_eq(&described(&[with(rejected(4, 376)), with(rejected(380, 0))]));
+    expect![[r#"
+        [valid rejected-writes]
+        Nodes rejected 4 of 380 writes because this protocol doesn't support deletes (set workload.delete_fraction to 0).
+          Adjust the workload to what the nodes accept.
+        [invalid rejected-writes]
+        None of the 380 writes scheduled during the measured phase was issued, because this protocol doesn't support deletes (set workload.delete_fraction to 0).
+          Adjust the workload to what the nodes accept.
+    "#]].assert_eq(&described(&[with(rejected(4, 376)), with(rejected(380, 0))]));
 }
 
 #[test]
@@ -526,7 +683,14 @@ fn handshake_overhead_is_reported_with_its_cause() {
             run.details.transport.handshakes_failed = 569;
         })
     };
-    expect![[""]].assert_eq(&described(&[1, 0].map(dialing)));
+    expect![[r#"
+        [valid handshake-overhead]
+        QUIC handshakes made up 80.0% of the traffic because nodes kept dialing crashed peers (569 of 918 attempts failed).
+          Allow for this overhead when comparing with a system that uses plain UDP.
+        [valid handshake-overhead]
+        QUIC handshakes made up 80.0% of the traffic because nodes kept reconnecting.
+          Allow for this overhead when comparing with a system that uses plain UDP.
+    "#]].assert_eq(&described(&[1, 0].map(dialing)));
 }
 
 #[test]
@@ -585,7 +749,17 @@ fn long_queues_are_explained() {
     };
 
     assert_eq!(outcome(&warnings(3.0, 0)), VALID);
-    expect![[""]].assert_eq(&described(&[warnings(140.0, 0), warnings(3.0, 7)]));
+    expect![[r#"
+        [valid gossip-backlog]
+        Writes were delayed because membership updates, which take priority, filled the gossip packets.
+          Nodes had 140 updates queued on average and 300 at most.
+          Reduce the gossip load from writes, churn or false suspicions.
+        [valid gossip-backlog]
+        Real nodes would log 7 queue depth warnings.
+          The longest queue held 200 messages, and none were dropped.
+          Reduce the gossip load from writes, churn or false suspicions.
+    "#]]
+    .assert_eq(&described(&[warnings(140.0, 0), warnings(3.0, 7)]));
 }
 
 #[test]

@@ -94,19 +94,10 @@ fn the_list_of_keys_equals_the_keys_of_a_printed_scenario() {
     let is_own_node_key = |key: &String| !key.starts_with("node.") || paths.contains(key);
     known.retain(is_own_node_key);
     // Shorthands such as topologies and named workloads are serialized as the keys they expand to, and zone
-    // links reuse the `[network]` keys. A single run has no matrix, and a default warm-up is omitted.
+    // links reuse the `[network]` keys. A single run has no matrix.
     let is_omitted = |key: &String| {
-        [
-            "topology",
-            "clock",
-            "matrix",
-            "thresholds",
-            regions::KEY,
-            "workload.name",
-            "cluster.state_bytes",
-            "phases.warm_up",
-        ]
-        .contains(&key.as_str())
+        ["topology", "clock", "matrix", "thresholds", regions::KEY, "workload.name", "cluster.state_bytes"]
+            .contains(&key.as_str())
             || ["network.between.", "group."].iter().any(|table| key.starts_with(table))
     };
     known.retain(|key| !is_omitted(key));
