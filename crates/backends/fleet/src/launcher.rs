@@ -195,7 +195,7 @@ impl Display for AgentCommand {
 
 /// Creates a command line for a shell.
 fn line<'a>(words: impl IntoIterator<Item = &'a str>) -> String {
-    shlex::Quoter::new().allow_nul(true).join(words).expect("only NUL can make quoting fail")
+    words.into_iter().map(rumormill_results::text::shell_word).collect::<Vec<_>>().join(" ")
 }
 
 #[cfg(test)]

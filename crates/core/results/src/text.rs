@@ -47,6 +47,14 @@ fn is_unit(word: &str) -> bool {
     word.ends_with("/s") || ["B", "kB", "MB", "GB", "µs", "ms", "s", "min", "h"].contains(&word)
 }
 
+/// Quotes a word for a shell. Unlike shlex, this leaves `a,b` and `key=value` readable.
+pub fn shell_word(word: &str) -> String {
+    let is_plain = !word.is_empty() && word.chars().all(|c| c.is_alphanumeric() || "-_.,/=:%+@".contains(c));
+    if is_plain {
+        return word.to_owned();
+    }
+    shlex::Quoter::new().allow_nul(true).quote(word).expect("only NUL can make quoting fail").into_owned()
+}
 #[cfg(test)]
 mod tests {
     use super::*;

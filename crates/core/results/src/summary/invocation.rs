@@ -53,12 +53,7 @@ pub fn command_line(arguments: &[String], working_directory: &Path) -> String {
             redact(argument, Some(working_directory))
         };
         previous = argument;
-
-        // shlex would also quote `a,b` and `key=value`, which makes a command hard to read.
-        let is_plain =
-            !word.is_empty() && word.chars().all(|c| c.is_alphanumeric() || "-_.,/=:%+@".contains(c));
-        let quoted = shlex::try_quote(&word).ok().filter(|_| !is_plain);
-        line += &format!(" {}", quoted.as_deref().unwrap_or(&word));
+        line += &format!(" {}", crate::text::shell_word(&word));
     }
     line
 }
