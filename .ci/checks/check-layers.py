@@ -20,7 +20,12 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 TESTS = re.compile(r"^#\[cfg\(test\)\]\nmod \w+ \{", re.M)
 BACKEND = re.compile(r"(?<!key::ON, )\bBackendKind::(Sim|Local|Fleet|Programs)\b")
 # The names of backends in scenarios and results, the backends, and their list.
-BACKEND_PATHS = ["core/scenario/", "core/results/src/run/conditions.rs", "backends/", "apps/rumormill/src/backends"]
+BACKEND_PATHS = [
+    "core/scenario/",
+    "core/results/src/run/conditions.rs",
+    "backends/",
+    "apps/rumormill/src/backends",
+]
 ACYCLIC = [
     "analysis/hunt",
     "analysis/load",

@@ -47,7 +47,9 @@ CASES = [
 def run_in_copy(edits, *arguments):
     with tempfile.TemporaryDirectory() as home:
         league = pathlib.Path(home, "benches/league")
-        shutil.copytree(ROOT / "benches/league", league, ignore=shutil.ignore_patterns("target", "node_modules"))
+        shutil.copytree(
+            ROOT / "benches/league", league, ignore=shutil.ignore_patterns("target", "node_modules")
+        )
         shutil.copy(ROOT / "Cargo.lock", home)
         pathlib.Path(home, "examples").symlink_to(ROOT / "examples")
 

@@ -1,4 +1,4 @@
-"""Generates the league page from benches/league/page.template, and a page of detailed results for each entry."""
+"""Generates the league page from page.template, and a page of detailed results for each entry."""
 
 import os
 import string
