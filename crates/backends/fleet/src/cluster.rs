@@ -1,4 +1,4 @@
-//! The coordinator, which presents all agents to the harness as a single [`Cluster`].
+//! The coordinator's side of a fleet, which presents all agents as a single [`Cluster`].
 
 mod connection;
 mod launch;

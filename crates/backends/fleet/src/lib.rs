@@ -1,7 +1,7 @@
 //! Runs a cluster across several processes ([`Processes`]) or hosts ([`Fleet`]).
 //!
 //! The coordinator starts agents with a [`Launcher`] and talks to them over stdin and stdout. Each agent runs
-//! a range of nodes (see [`serve`]), and [`FleetCluster`] presents them to the harness as one cluster.
+//! a range of nodes (see [`serve`]), and [`FleetCluster`] presents them as one cluster.
 //! Actions and queries are sent ahead of time and executed on schedule, so the latency between coordinator
 //! and agents doesn't affect any metric. Agents also probe each other to detect firewalls, measure packet
 //! loss and estimate clock offsets.

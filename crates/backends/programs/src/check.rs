@@ -18,7 +18,7 @@ use crate::{
 /// Startup timeout. Java programs can take 20 s to accept connections.
 const READY_TIMEOUT: Duration = Duration::from_secs(30);
 /// Default step timeout. Redis takes up to 30 s to detect a crash.
-const MAX_STEP: Duration = Duration::from_secs(60);
+const STEP_TIMEOUT: Duration = Duration::from_secs(60);
 /// Timeout for a write to reach all nodes.
 const SPREAD_TIMEOUT: Duration = Duration::from_secs(20);
 /// Time limit of the whole check, which has at most 14 steps.
@@ -153,7 +153,7 @@ impl RecipeTrial<'_> {
         let limit = match awaited[..] {
             [LineKind::Ready] => READY_TIMEOUT,
             [LineKind::Value] => SPREAD_TIMEOUT,
-            _ => MAX_STEP,
+            _ => STEP_TIMEOUT,
         };
 
         let name = format!("n{} {activity}", node.0);

@@ -411,7 +411,9 @@ impl Placeholders {
 type Queued = (WriteTemplate, Option<Instant>);
 
 /// The writes of one generation of a node. Dropping the queue cancels them.
-pub(crate) struct WriteQueue {
+///
+/// They are issued one at a time, because an overwrite must not overtake its predecessor.
+struct WriteQueue {
     sender: Arc<Sender<Queued>>,
     /// Until the node is ready.
     receiver: Option<Receiver<Queued>>,

@@ -1,7 +1,7 @@
 //! Validates the recording passed to `--trace`, and prepares it for replay.
 //!
 //! The file is read once: `rows` splits it into cells, `event` parses them, and the events go to a temporary
-//! file, the `spool`. `window` then selects the part to replay, and `history` folds what came before it into an
+//! file, the `Spool`. `window` then selects the part to replay, and `history` folds what came before it into an
 //! initial state. `cluster` checks each selected event against the earlier ones and builds the outline.
 
 mod cluster;

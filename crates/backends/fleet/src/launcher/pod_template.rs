@@ -4,6 +4,7 @@ use std::str::FromStr;
 
 use rumormill_protocol::Error;
 use serde_json::{Map, Value, json};
+use serde_saphyr::{DuplicateKeyPolicy, NonFiniteFloatPolicy, UserMessageFormatter};
 
 /// The name of the agent's container.
 pub(super) const CONTAINER: &str = "agent";
@@ -100,11 +101,20 @@ fn merge(target: &mut Value, patch: &Map<String, Value>) {
     *target = keys.into();
 }
 
-/// Parses one YAML or JSON document. The parser's default budget limits nesting and the expansion of aliases.
+/// Parses one YAML or JSON document. The parser's budget limits nesting and the expansion of aliases.
 fn yaml_as_json(text: &str) -> Result<Value, Error> {
-    let options = serde_saphyr::options! { strict_booleans: true, with_snippet: false };
-    serde_saphyr::from_str_with_options(text, options)
-        .map_err(|error| Error::input(format!("invalid YAML or JSON: {error}")))
+    let options = serde_saphyr::options! {
+        budget: serde_saphyr::budget! { enforce_alias_anchor_ratio: false },
+        duplicate_keys: DuplicateKeyPolicy::LastWins,
+        // Manifests give file modes as `0400`.
+        legacy_octal_numbers: true,
+        non_finite_float_policy: NonFiniteFloatPolicy::AsString,
+        strict_booleans: true,
+        with_snippet: false,
+    };
+    serde_saphyr::from_str_with_options(text, options).map_err(|error| {
+        Error::input(error.render_with_formatter(&UserMessageFormatter)).context("invalid YAML or JSON")
+    })
 }
 
 #[cfg(test)]
@@ -142,6 +152,12 @@ mod tests {
     fn only_unquoted_scalars_become_numbers_and_booleans() {
         let json = yaml_as_json("a: [1, 0.5, '1', 100m, true, \"true\", ~, '']\nb:\n").expect("valid YAML");
         assert_eq!(json, json!({"a": [1, 0.5, "1", "100m", true, "true", null, ""], "b": null}));
+    }
+
+    #[test]
+    fn file_modes_are_octal_and_commit_hashes_are_text() {
+        let json = yaml_as_json("{mode: 0644, mode: 0400, commit: 1234e567}").expect("valid YAML");
+        assert_eq!(json, json!({"mode": 256, "commit": "1234e567"}));
     }
 
     #[test]

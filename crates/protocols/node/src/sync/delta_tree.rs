@@ -317,7 +317,9 @@ fn cost(config: &Config, _: &ClusterShape) -> CostEstimate {
     }
 }
 
-/// Estimates the time between pushes as TCP estimates round trips (RFC 6298).
+/// Notices when the tree stops delivering writes, which is the first sign that an ancestor has crashed.
+///
+/// It estimates the time between pushes as TCP estimates round trips (RFC 6298).
 #[derive(Debug, Default)]
 struct Silence {
     last_push_at: Option<Time>,

@@ -87,7 +87,7 @@ impl WriteSpread {
     }
 }
 
-/// Plain counters for the buckets of a [`Histogram`].
+/// Plain counters for the buckets of a [`Histogram`], which is several times slower to update.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Tally(Vec<u64>);
 
