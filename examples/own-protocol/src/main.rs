@@ -38,6 +38,7 @@ impl Settings for MySettings {
         Subject {
             period: self.heartbeat_interval,
             gossip_interval: self.heartbeat_interval,
+            supports: Features::default() - Features::JOINS - Features::LEAVES,
             ..Subject::default()
         }
     }

@@ -90,9 +90,9 @@ impl RejectReason {
 /// Why a node rejected a write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum RejectReason {
-    /// The key is empty, reserved or longer than [`MAX_KEY_BYTES`](crate::MAX_KEY_BYTES).
+    /// The key is empty, reserved or longer than [`MAX_KEY_BYTES`].
     KeyLength,
-    /// The value is longer than [`MAX_VALUE_BYTES`](crate::MAX_VALUE_BYTES).
+    /// The value is longer than [`MAX_VALUE_BYTES`].
     ValueLength,
     /// The protocol does not support this command.
     Unsupported,

@@ -1,4 +1,4 @@
-//! Parsers for human-readable quantities, including the output of [`units`](crate::units).
+//! Parsers for human-readable quantities, including the output of `rumormill_results::units`.
 //!
 //! A comma is a thousands separator only when followed by exactly three digits, as in `10,000`. The space
 //! before a unit is optional.

@@ -157,7 +157,7 @@ impl Scenario {
         self.network_paths().map(|path| path.latency).min().unwrap_or_default()
     }
 
-    /// Like [`zone_of_nodes`](Self::zone_of_nodes), for the first `count` nodes. Safe to call before
+    /// Like [`zone_of_nodes`](Case::zone_of_nodes), for the first `count` nodes. Safe to call before
     /// validation.
     fn zone_of_first(&self, count: usize) -> Vec<u8> {
         let Ok(sizes) = sizes(&self.zones, self.cluster.nodes) else { return Vec::new() };
@@ -295,7 +295,7 @@ fn sizes(zones: &[Zone], nodes: usize) -> Result<Vec<usize>, f64> {
 }
 
 impl Case {
-    /// Maps each node ID to an index into [`zones`](Self::zones). Empty without zones.
+    /// Maps each node ID to an index into [`zones`](Scenario::zones). Empty without zones.
     ///
     /// Zones are interleaved, which spreads the seed nodes across them. Nodes that join later are distributed
     /// in the same proportions.

@@ -55,7 +55,7 @@ pub struct LoadResult {
 /// The role of a row in a load test.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct LoadStep {
-    /// The index of its test in [`Summary::load`].
+    /// The index of its test in [`SummaryKind::Load`](super::SummaryKind::Load).
     pub test: usize,
     /// The rate that it asked for, in writes per second.
     pub rate: f64,
