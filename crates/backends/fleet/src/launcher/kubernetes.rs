@@ -111,7 +111,7 @@ impl Pods {
                     "securityContext": {
                         "allowPrivilegeEscalation": false,
                         "readOnlyRootFilesystem": true,
-                        "transport_setup": { "drop": ["ALL"] },
+                        "capabilities": { "drop": ["ALL"] },
                     },
                 }],
             },

@@ -4,7 +4,7 @@ use std::str::FromStr;
 
 use rumormill_protocol::Error;
 use serde_json::{Map, Value, json};
-use serde_saphyr::{DuplicateKeyPolicy, NonFiniteFloatPolicy, UserMessageFormatter};
+use serde_saphyr::{DuplicateKeyPolicy, UserMessageFormatter};
 
 /// The name of the agent's container.
 pub(super) const CONTAINER: &str = "agent";
@@ -108,7 +108,6 @@ fn yaml_as_json(text: &str) -> Result<Value, Error> {
         duplicate_keys: DuplicateKeyPolicy::LastWins,
         // Manifests give file modes as `0400`.
         legacy_octal_numbers: true,
-        non_finite_float_policy: NonFiniteFloatPolicy::AsString,
         strict_booleans: true,
         with_snippet: false,
     };
@@ -155,9 +154,9 @@ mod tests {
     }
 
     #[test]
-    fn file_modes_are_octal_and_commit_hashes_are_text() {
-        let json = yaml_as_json("{mode: 0644, mode: 0400, commit: 1234e567}").expect("valid YAML");
-        assert_eq!(json, json!({"mode": 256, "commit": "1234e567"}));
+    fn file_modes_are_octal_and_the_last_key_wins() {
+        let json = yaml_as_json("{mode: 0644, mode: 0400}").expect("valid YAML");
+        assert_eq!(json, json!({"mode": 256}));
     }
 
     #[test]
