@@ -181,7 +181,7 @@ fn the_reference_lists_every_warning_code() {
     }
 
     let mut declared =
-        codes(r#"\b(?:Warning|Stopped|Delayed|Saturated|Invalid|severity),\s+"([a-z0-9-]+)","#, &source);
+        codes(r#"\b(?:Warning|Stopped|Delayed|Saturated|Invalid|severity),\s+"([a-z0-9-]+)"[,)]"#, &source);
     declared
         .extend(codes(r#"&str = "(.+)""#, &read(Path::new("crates/core/results/src/warning/problem.rs"))));
     let listed = codes(r"(?m)^\| `(.+?)`", &read(Path::new("docs/reference/verdicts.md")));
