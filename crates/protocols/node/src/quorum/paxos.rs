@@ -190,6 +190,8 @@ impl Consensus {
         self.slots.get_mut(&slot_id).filter(|slot| slot.chosen.is_none())
     }
 
+    // Inlining this would slow down every timer check, even without consensus.
+    #[inline(never)]
     pub(super) fn deadline(&self) -> Option<Time> {
         self.open.iter().filter_map(|slot_id| self.slots.get(slot_id)?.deadline()).min()
     }

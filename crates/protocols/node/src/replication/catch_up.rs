@@ -164,6 +164,11 @@ impl Replica {
             |(writer, version)| (version > 0 && mine.version(writer) == 0).then_some((writer, 0, version));
 
         for (writer, version) in mine.version_vector(first, end) {
+            // Most versions agree.
+            if theirs.next_if_eq(&(writer, version)).is_some() {
+                continue;
+            }
+
             while let Some(earlier) = theirs.next_if(|(other, _)| *other < writer) {
                 versions.extend(only_there(earlier));
             }

@@ -33,6 +33,8 @@ pub(crate) struct Rings {
     zones: Option<Arc<[u8]>>,
     /// How long a member keeps its position on a ring.
     epoch_ns: u64,
+    /// The time between a member's moves on consecutive rings.
+    stagger_ns: u64,
 }
 
 /// A member's neighbors on one ring.
@@ -46,7 +48,8 @@ impl Rings {
     pub(crate) fn new(neighbors: usize, rotate_every: Duration) -> Self {
         let rings = (neighbors / 2).max(1);
         let epoch = rotate_every.as_nanos().saturating_mul(CONNECTIONS_PER_MOVE * rings as u128);
-        Self { rings, zones: None, epoch_ns: u64::try_from(epoch).unwrap_or(u64::MAX).max(1) }
+        let epoch_ns = u64::try_from(epoch).unwrap_or(u64::MAX).max(1);
+        Self { rings, zones: None, epoch_ns, stagger_ns: epoch_ns / rings as u64 }
     }
 
     /// Groups the members by zone.
@@ -121,7 +124,7 @@ impl Rings {
 
     /// Offsets `now` per member and ring, so that a member's moves on different rings are evenly spaced.
     fn shifted_time(&self, phase: u64, ring: usize, now: Time) -> u64 {
-        let offset = (self.epoch_ns / self.rings as u64).saturating_mul(ring as u64);
+        let offset = self.stagger_ns.saturating_mul(ring as u64);
         now.nanos().saturating_add(phase).saturating_add(offset)
     }
 
@@ -157,6 +160,10 @@ impl NeighborSearch {
 
     pub(crate) fn consider(&mut self, position: u64, member: NodeId) {
         let found = (position.wrapping_sub(self.own_position), member);
+        if self.nearest.0 < found.0 && found.0 < self.farthest.0 {
+            return;
+        }
+
         if found < self.nearest {
             self.nearest = found;
         }

@@ -44,8 +44,12 @@ impl<S: Sink> Writer<'_, S> {
             Body::Members { first, more, dense, updates } => {
                 self.put_number((u64::from(*first) << 1) | u64::from(*more));
                 self.put_number(dense.len() as u64);
-                for state in dense {
-                    self.put_number(u64::from(state.to_wire()));
+                let states = dense.iter().map(|state| state.to_wire());
+                // Usually, every varint is a single byte.
+                if states.clone().max() < Some(0x80) {
+                    self.out.put(&Vec::from_iter(states.map(|state| state as u8)));
+                } else {
+                    states.for_each(|state| self.put_number(state.into()));
                 }
                 self.put_updates(updates);
             }
