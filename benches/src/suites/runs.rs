@@ -37,7 +37,10 @@ fn simulated(sync: SyncStrategy) -> impl FnMut() {
 }
 
 fn real() -> impl FnMut() {
-    run(scenario_with(&["clock=stepped"]), Arc::new(Local { force: true, threads: None }))
+    run(
+        scenario_with(&["clock=stepped", "network.latency=1ms"]),
+        Arc::new(Local { force: true, threads: None }),
+    )
 }
 
 fn scenario_with(settings: &[&str]) -> Case {
