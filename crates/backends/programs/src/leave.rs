@@ -3,6 +3,7 @@
 //! A [recipe](crate::Recipe) is a TOML file that describes how to run a third-party program as a node.
 
 use nix::sys::signal::Signal;
+use rumormill_protocol::Error;
 use serde::Deserialize;
 
 use crate::template::Template;
@@ -18,13 +19,15 @@ pub enum LeaveMethod {
 }
 
 impl TryFrom<Template> for LeaveMethod {
-    type Error = String;
+    type Error = Error;
 
-    fn try_from(text: Template) -> Result<Self, String> {
+    fn try_from(text: Template) -> Result<Self, Error> {
         let Some(name) = text.strip_prefix("signal ") else { return Ok(Self::Command(text)) };
         let signal = format!("SIG{name}").parse().map(Self::Signal);
         signal.map_err(|_| {
-            format!("invalid signal `{name}` for `leave`, expected a name such as `INT` or `TERM`")
+            Error::input(format!(
+                "invalid signal `{name}` for `leave`, expected a name such as `INT` or `TERM`"
+            ))
         })
     }
 }

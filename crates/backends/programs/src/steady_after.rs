@@ -4,7 +4,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use rumormill_protocol::{WarmUp, parse_duration};
+use rumormill_protocol::{Error, WarmUp, parse_duration};
 use serde::Deserialize;
 
 const MAX_TIME: Duration = Duration::from_secs(3_600);
@@ -29,9 +29,9 @@ enum RawSteadyAfter {
 }
 
 impl TryFrom<RawSteadyAfter> for SteadyAfter {
-    type Error = String;
+    type Error = Error;
 
-    fn try_from(given: RawSteadyAfter) -> Result<Self, String> {
+    fn try_from(given: RawSteadyAfter) -> Result<Self, Error> {
         let given = match given {
             RawSteadyAfter::Always(time) => BTreeMap::from([(usize::MAX.to_string(), time)]),
             RawSteadyAfter::BySize(times) => times,
@@ -40,14 +40,14 @@ impl TryFrom<RawSteadyAfter> for SteadyAfter {
         let mut times = BTreeMap::new();
         for (nodes, time) in given {
             let size = nodes.parse().ok().ok_or_else(|| {
-                format!("invalid cluster size `{nodes}` in `steady_after`, expected an integer")
+                Error::input(format!("invalid cluster size `{nodes}` in `steady_after`, expected an integer"))
             })?;
             let parsed = parse_duration(&time).ok().filter(|time| *time <= MAX_TIME);
             let parsed = parsed.ok_or_else(|| {
-                format!(
+                Error::input(format!(
                     "invalid value `{time}` for `steady_after`, \
                      expected a duration of at most 1h, such as \"2m\""
-                )
+                ))
             })?;
             times.insert(size, parsed);
         }
