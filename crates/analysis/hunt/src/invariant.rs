@@ -2,7 +2,7 @@
 //!
 //! "The library" is a third-party gossip implementation under test, which runs in a child process.
 
-use std::{fmt, mem::discriminant};
+use std::mem::discriminant;
 
 use rumormill_results::{Anomaly, AnomalyKind, Run, Threshold, metric};
 
@@ -15,25 +15,34 @@ use crate::{
 const CONVERGENCE_BUCKETS: u64 = 50;
 
 /// A property that a cluster should maintain even when a few of its nodes are faulty.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, derive_more::Display)]
 pub enum Invariant {
     /// The library under test neither crashes nor hangs. Always checked for external libraries.
+    #[display("the library kept running")]
     Library,
     /// The cluster never falls permanently silent.
+    #[display("no cluster fell silent")]
     Messages,
     /// All live nodes detect a crash that follows the fault.
+    #[display("all nodes detected later crashes")]
     Crashes,
     /// All live nodes consider each other alive again within the cool-down, typically five minutes.
+    #[display("the cluster healed")]
     Agreement,
     /// Writes reach all live nodes, at least those after the fault.
+    #[display("later writes reached all nodes")]
     Writes,
     /// Healthy nodes never lose each other's writes.
+    #[display("no write disappeared")]
     Values,
     /// In the end, all live nodes have the same keys and values, and no key is lost.
+    #[display("all nodes ended with the same data")]
     Consistency,
     /// Healthy nodes never declare each other dead.
+    #[display("healthy nodes never declared each other dead")]
     NoFalsePositives,
     /// A metric of the run passes the user's threshold.
+    #[display("{_0} passed")]
     Threshold(Threshold),
 }
 
@@ -171,23 +180,6 @@ impl Invariant {
             Self::Agreement if case.age.is_some() => "the cluster stays split for minutes".to_owned(),
             Self::Agreement => "the cluster stays split permanently".to_owned(),
             Self::Threshold(threshold) => format!("runs fail the threshold {threshold}"),
-        }
-    }
-}
-
-/// States in the past tense that the invariant held.
-impl fmt::Display for Invariant {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Library => out.write_str("the library kept running"),
-            Self::Messages => out.write_str("no cluster fell silent"),
-            Self::NoFalsePositives => out.write_str("healthy nodes never declared each other dead"),
-            Self::Writes => out.write_str("later writes reached all nodes"),
-            Self::Values => out.write_str("no write disappeared"),
-            Self::Consistency => out.write_str("all nodes ended with the same data"),
-            Self::Crashes => out.write_str("all nodes detected later crashes"),
-            Self::Agreement => out.write_str("the cluster healed"),
-            Self::Threshold(threshold) => write!(out, "{threshold} passed"),
         }
     }
 }

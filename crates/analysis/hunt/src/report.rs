@@ -20,7 +20,7 @@ use crate::{
 };
 
 /// The result of a search.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct HuntReport {
     /// The smallest finding for each violated invariant, most important first.
     pub findings: Vec<Finding>,
@@ -85,14 +85,7 @@ impl HuntReport {
         nodes: Option<usize>,
         unfinished: Option<RemainingWork>,
     ) -> Result<Self, Error> {
-        let mut report = Self {
-            findings: Vec::new(),
-            held_invariants: Vec::new(),
-            rarely_violated: Vec::new(),
-            failing_run: None,
-            tested: Coverage::default(),
-            unfinished,
-        };
+        let mut report = Self { unfinished, ..Self::default() };
 
         for counterexample in found {
             let others = if report.findings.is_empty() { others } else { &[] };

@@ -60,10 +60,10 @@ pub(crate) fn stats(node: &QuicNode) -> Stats {
 
     let sent = node.traffic_counters();
     let message_bytes =
-        MessageCategory::ALL.map(|category| (category.name(), sent.compressed[category.index()]));
+        MessageCategory::ALL.iter().map(|category| (category.name(), sent.compressed[category.index()]));
     let ip = IpVersion::from_address(node.address().ip());
 
-    Stats { keys, message_bytes: message_bytes.into(), wire_bytes: sent.wire_bytes(ip) }
+    Stats { keys, message_bytes: message_bytes.collect(), wire_bytes: sent.wire_bytes(ip) }
 }
 
 pub(crate) fn member(node: &QuicNode, id: NodeId, status: Status) -> Option<Member> {

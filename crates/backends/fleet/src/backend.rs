@@ -254,7 +254,8 @@ impl Backend for Fleet {
 }
 
 /// The multi-process `local` backend: a fleet whose agents all run on this machine.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, derive_more::Display)]
+#[display("--on local --processes {}", capacity.processes)]
 pub struct Processes {
     capacity: Capacity,
     fleet: Fleet,
@@ -278,12 +279,6 @@ impl Processes {
                 log_filter,
             },
         }
-    }
-}
-
-impl fmt::Display for Processes {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(out, "--on local --processes {}", self.capacity.processes)
     }
 }
 

@@ -1,6 +1,6 @@
 //! The [`Backend`] implementation for a single process.
 
-use std::{fmt, sync::Arc};
+use std::sync::Arc;
 
 use rumormill_coordinator::{Backend, Progress, ResourceNeeds, Variant, cores};
 use rumormill_protocol::Error;
@@ -10,7 +10,8 @@ use rumormill_scenario::{Clock, Mode};
 use crate::{Capacity, LocalCluster, LocalSpec, spec::stepped_threads};
 
 /// The `local` backend, which runs real nodes in this process.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug, Default, derive_more::Display)]
+#[display("--on local")]
 pub struct Local {
     /// Run even if this machine is estimated to be too small.
     pub force: bool,
@@ -21,12 +22,6 @@ pub struct Local {
 impl Local {
     const fn capacity(self) -> Capacity {
         Capacity { processes: 1, force: self.force }
-    }
-}
-
-impl fmt::Display for Local {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        out.write_str("--on local")
     }
 }
 

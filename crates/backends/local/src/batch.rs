@@ -77,15 +77,17 @@ pub(crate) struct ReceiveBuffers {
     filled: usize,
 }
 
-impl ReceiveBuffers {
-    pub(crate) fn new() -> Self {
+impl Default for ReceiveBuffers {
+    fn default() -> Self {
         Self {
             bytes: vec![0; RECEIVE_BATCH_SIZE * SLOT_BYTES].into(),
             datagrams: [RecvMeta::default(); RECEIVE_BATCH_SIZE],
             filled: 0,
         }
     }
+}
 
+impl ReceiveBuffers {
     /// Replaces the contents with datagrams read from the socket. Returns whether more may be queued.
     pub(crate) fn fill(&mut self, from: &NodeSocket) -> bool {
         let mut slots = self.bytes.chunks_exact_mut(SLOT_BYTES);
@@ -238,7 +240,7 @@ mod tests {
         let receiver = socket();
         let sent = send_packets(&sender, receiver.address);
 
-        let mut inbox = ReceiveBuffers::new();
+        let mut inbox = ReceiveBuffers::default();
         let mut received = Vec::new();
         while received.len() < sent.len() {
             inbox.fill(&receiver);

@@ -28,6 +28,7 @@ const LATENESS_THRESHOLD: Duration = Duration::from_millis(20);
 const MAX_DIALS_WHILE_LAGGING: usize = 8;
 
 /// Per-shard state, lent to whichever node is running.
+#[derive(Default)]
 pub(crate) struct ShardState {
     /// Each node records the time at which it reaches this goal.
     pub(crate) boot_goal: Option<BootGoal>,
@@ -54,19 +55,7 @@ pub(crate) struct ShardState {
 
 impl ShardState {
     pub(crate) fn new(boot_goal: Option<BootGoal>) -> Self {
-        Self {
-            boot_goal,
-            events: Vec::new(),
-            lag: Some(Histogram::default()),
-            stall_monitor: StallMonitor::default(),
-            packet: Vec::new(),
-            gso_batch: GsoBatch::default(),
-            inbox: ReceiveBuffers::new(),
-            dialers: VecDeque::new(),
-            dials: 0,
-            dials_max: MAX_DIALS,
-            lateness: Duration::ZERO,
-        }
+        Self { boot_goal, lag: Some(Histogram::default()), dials_max: MAX_DIALS, ..Self::default() }
     }
 
     /// Takes the events, and makes room for about as many again.

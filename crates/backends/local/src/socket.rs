@@ -1,7 +1,7 @@
 //! UDP socket creation and port allocation.
 
 use std::{
-    fmt, io,
+    io,
     net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket},
     ops::RangeInclusive,
 };
@@ -33,7 +33,8 @@ pub(crate) struct BufferSizes {
 }
 
 /// An inclusive range of UDP ports, displayed as `40000-50000`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, derive_more::Display)]
+#[display("{first}-{last}")]
 pub struct PortRange {
     /// The lowest port, at least 1.
     pub first: u16,
@@ -45,12 +46,6 @@ impl PortRange {
     /// The number of ports.
     pub fn count(self) -> usize {
         (self.first..=self.last).len()
-    }
-}
-
-impl fmt::Display for PortRange {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(out, "{}-{}", self.first, self.last)
     }
 }
 

@@ -2,7 +2,7 @@
 //!
 //! A program is an unmodified third-party executable, such as Serf, that runs as a node.
 
-use std::{fmt, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use rumormill_coordinator::{
     Backend, IN_PROGRESS_LOGS_DIR, Progress, ResourceNeeds, Resources, Variant, network,
@@ -24,19 +24,14 @@ const MAX_CONCURRENT_WRITES: usize = 1_000;
 /// Added to the time limit to allow for settling and a busy machine.
 const MARGIN: Duration = Duration::from_secs(180);
 
-#[derive(Debug)]
+#[derive(Debug, derive_more::Display)]
+#[display("--program {}", protocol.trim_end_matches(RECIPE_SUFFIX))]
 struct ProgramsBackend {
     /// The value of `protocol`.
     protocol: String,
     recipe: Arc<Recipe>,
     /// Whether some values are replaced with alphanumeric filler.
     replaces_values: bool,
-}
-
-impl fmt::Display for ProgramsBackend {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(out, "--program {}", self.protocol.trim_end_matches(RECIPE_SUFFIX))
-    }
 }
 
 impl Backend for ProgramsBackend {

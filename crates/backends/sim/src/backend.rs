@@ -1,7 +1,6 @@
 //! The `sim` backend, which runs nodes in virtual time.
 
 use std::{
-    fmt,
     net::SocketAddr,
     sync::Arc,
     time::{Duration, Instant},
@@ -24,18 +23,13 @@ const MIN_SHARD_NODES: usize = 500;
 const MIN_SHARD_LATENCY: Duration = Duration::from_micros(500);
 
 /// The `sim` backend, which runs nodes in virtual time.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug, Default, derive_more::Display)]
+#[display("--on sim")]
 pub struct Sim {
     /// Maximum number of threads, or `None` to choose automatically.
     pub shards: Option<usize>,
     /// Whether to skip the memory check.
     pub force: bool,
-}
-
-impl fmt::Display for Sim {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        out.write_str("--on sim")
-    }
 }
 
 impl Backend for Sim {

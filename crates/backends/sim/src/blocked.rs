@@ -3,6 +3,7 @@
 use std::{collections::VecDeque, time::Duration};
 
 use rumormill_protocol::Time;
+use smart_default::SmartDefault;
 
 use crate::simulated::{Incoming, SentPacket};
 
@@ -11,6 +12,7 @@ use crate::simulated::{Incoming, SentPacket};
 pub(crate) const MAX_HELD_PACKETS: usize = 65_536;
 
 /// The packet backlog of a node that is blocked, or is still catching up after being unblocked.
+#[derive(SmartDefault)]
 pub(crate) struct BlockedQueues<P> {
     arrived: VecDeque<Incoming<P>>,
     /// Outgoing packets. `None` before the node is blocked and after its release.
@@ -23,17 +25,6 @@ pub(crate) struct BlockedQueues<P> {
 
 /// Packets sent while blocked, each with its latency. They leave in order once the node is unblocked.
 pub(crate) struct HeldPackets<P>(Vec<(Duration, SentPacket<P>)>);
-
-impl<P> Default for BlockedQueues<P> {
-    fn default() -> Self {
-        Self {
-            arrived: VecDeque::new(),
-            outgoing: None,
-            read_time_per_packet: Duration::ZERO,
-            read_at: Time::ZERO,
-        }
-    }
-}
 
 impl<P> BlockedQueues<P> {
     /// Queues an incoming packet, or drops it if the queue is full.

@@ -3,7 +3,8 @@
 use rumormill_protocol::{Event, NodeId, Time};
 
 /// A hash of everything that happened in a run. It is a sum, so shards can add to it in any order.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, derive_more::Display)]
+#[display("{_0:016x}")]
 pub(crate) struct EventHasher(u64);
 
 impl EventHasher {
@@ -46,12 +47,6 @@ impl EventHasher {
         // Each word is hashed together with all earlier ones, so that changes cannot cancel out.
         let hash = words.into_iter().fold(0, |hash, word| rumormill_protocol::mix(hash ^ word));
         self.0 = self.0.wrapping_add(hash);
-    }
-}
-
-impl std::fmt::Display for EventHasher {
-    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(out, "{:016x}", self.0)
     }
 }
 

@@ -47,7 +47,7 @@ impl<M: SimTransport> Shard<M> {
             due: vec![NEVER; nodes.len()],
             armed: vec![NEVER; nodes.len()],
             nodes,
-            wheel: Wheel::new(),
+            wheel: Wheel::default(),
             outbound: (0..shards).map(|_| Vec::new()).collect(),
             events: Vec::new(),
             packet_hasher: EventHasher::default(),

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use rumormill_net::{NodeGeneration, PacketProtocol, Uplink};
 use rumormill_protocol::{Event, ExternalRuntime, NodeId, Time};
+use smart_default::SmartDefault;
 
 use crate::{
     blocked::HeldPackets,
@@ -114,16 +115,11 @@ impl TrafficVolume {
 }
 
 /// Output buffers, reused by all nodes in a shard.
+#[derive(SmartDefault)]
 pub(crate) struct SendBuffers<P> {
     pub(crate) sent: Vec<SentPacket<P>>,
     /// Scratch space for building a packet.
     scratch: Vec<u8>,
-}
-
-impl<P> Default for SendBuffers<P> {
-    fn default() -> Self {
-        Self { sent: Vec::new(), scratch: Vec::new() }
-    }
 }
 
 /// A packet that has arrived.

@@ -152,7 +152,7 @@ impl NodeGeneration for SocketNode {
             unanswered: Vec::new(),
             unread: None,
             ready: Vec::new(),
-            delayed_transmits: DelayQueue::new(),
+            delayed_transmits: DelayQueue::default(),
             requests: VecDeque::new(),
             events: VecDeque::new(),
             traffic_counters: TrafficCounters::default(),

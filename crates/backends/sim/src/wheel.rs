@@ -6,6 +6,7 @@ use std::{
 };
 
 use rumormill_protocol::{NodeId, Time};
+use smart_default::SmartDefault;
 
 use crate::simulated::TrafficVolume;
 
@@ -71,8 +72,10 @@ impl<P> Ord for QueuedEvent<P> {
 ///
 /// Upcoming events are stored in a ring of buckets, of which only the open one is sorted. Events beyond
 /// the ring overflow into a heap.
+#[derive(SmartDefault)]
 pub(crate) struct Wheel<P> {
     /// Bucket `n` is at position `n % BUCKETS`. All buckets up to the open one are empty.
+    #[default((0..BUCKETS).map(|_| Vec::new()).collect())]
     buckets: Vec<Vec<QueuedEvent<P>>>,
     /// Recycled allocations. If buckets kept their own, each would eventually grow to fit the largest
     /// burst.
@@ -89,18 +92,6 @@ pub(crate) struct Wheel<P> {
 }
 
 impl<P> Wheel<P> {
-    pub(crate) fn new() -> Self {
-        Self {
-            buckets: (0..BUCKETS).map(|_| Vec::new()).collect(),
-            spare: Vec::new(),
-            in_buckets: 0,
-            open: 0,
-            sorted: Vec::new(),
-            late: BinaryHeap::new(),
-            overflow: BinaryHeap::new(),
-        }
-    }
-
     pub(crate) fn push(&mut self, entry: QueuedEvent<P>) {
         let bucket = bucket_of(entry.at);
         if bucket <= self.open {
@@ -258,7 +249,7 @@ mod tests {
     #[test]
     fn events_have_the_same_order_as_in_an_ordered_set() {
         let mut random = seeded_rng(3);
-        let mut wheel = Wheel::new();
+        let mut wheel = Wheel::default();
         let mut set = BTreeSet::new();
         let mut now = 0u64;
         let mut sequence = 0;

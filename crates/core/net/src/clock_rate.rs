@@ -4,6 +4,7 @@ use std::num::NonZeroU32;
 
 use rumormill_protocol::Time;
 use serde::{Deserialize, Serialize};
+use smart_default::SmartDefault;
 
 /// A clock's speed in parts per million of the nominal rate. It is never zero.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -20,19 +21,13 @@ impl ClockRate {
 
 /// A node's local clock, which may drift relative to run time. It uses integer arithmetic to keep runs
 /// reproducible.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, SmartDefault)]
 pub struct NodeClock {
     /// The run time at the last rate change. `local_time` is this clock's reading at that moment.
     since: Time,
     local_time: Time,
+    #[default(ClockRate::NORMAL)]
     clock_rate: ClockRate,
-}
-
-impl Default for NodeClock {
-    /// A clock without drift.
-    fn default() -> Self {
-        Self { since: Time::ZERO, local_time: Time::ZERO, clock_rate: ClockRate::NORMAL }
-    }
 }
 
 impl NodeClock {

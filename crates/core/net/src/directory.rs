@@ -23,8 +23,8 @@ pub struct PeerAddresses {
 impl PeerAddresses {
     /// Creates an empty directory. `book` is indexed by node ID, and may be empty since it only serves to
     /// save memory.
-    pub const fn new(book: Arc<[SocketAddr]>) -> Self {
-        Self { address_book: book, introduced: NodeSet::new(), warm_boot: None, others: BTreeMap::new() }
+    pub fn new(book: Arc<[SocketAddr]>) -> Self {
+        Self { address_book: book, introduced: NodeSet::default(), warm_boot: None, others: BTreeMap::new() }
     }
 
     /// Records any addresses that `command` contains.

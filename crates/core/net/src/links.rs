@@ -8,6 +8,7 @@ use std::{
 };
 
 use rumormill_protocol::{ConnectionEvent, NodeId, PoolConfig, Time};
+use smart_default::SmartDefault;
 
 use crate::waiting::WaitingMessages;
 
@@ -81,10 +82,11 @@ pub struct ConnectionPool<K, M> {
     pending: usize,
 }
 
-#[derive(Debug)]
+#[derive(Debug, SmartDefault)]
 struct Peer<K, M> {
     is_pinned: bool,
     up: Option<Up<K>>,
+    #[default(Dial::None)]
     dial: Dial<K>,
     /// Failed dials and short-lived connections since the last long-lived one. Drives the backoff.
     failures: u32,
@@ -498,17 +500,5 @@ impl<K: Copy + Eq, M> Peer<K, M> {
         }
         let up = self.up.as_ref()?;
         Some(up.used_at + config.idle_timeout)
-    }
-}
-
-impl<K, M> Default for Peer<K, M> {
-    fn default() -> Self {
-        Self {
-            is_pinned: false,
-            up: None,
-            dial: Dial::None,
-            failures: 0,
-            waiting: WaitingMessages::default(),
-        }
     }
 }

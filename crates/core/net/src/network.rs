@@ -3,6 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use rumormill_protocol::{IpVersion, NodeId, NodeSet};
+use smart_default::SmartDefault;
 
 use crate::TrafficCounters;
 
@@ -87,9 +88,10 @@ pub use uplink::{Impairment, PacketOutcome, PacketProtocol, Uplink};
 /// A packet passes through the sender's rate limit, may be lost, is delayed by latency plus jitter, and
 /// finally passes through the receiver's rate limit. Packets between a pair of nodes stay in order unless
 /// `reorder` delays them.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, SmartDefault)]
 pub struct NetworkConfig {
     /// The IP version, which determines header sizes.
+    #[default(IpVersion::V4)]
     pub ip: IpVersion,
     /// Minimum one-way latency.
     pub latency: Duration,
@@ -99,6 +101,7 @@ pub struct NetworkConfig {
     pub loss: f64,
     /// Mean length of a sender's loss bursts in packets, across all destinations. Independent losses already
     /// average 1 / (1 − `loss`), so smaller values have no effect.
+    #[default(1.0)]
     pub loss_burst: f64,
     /// Each node's uplink rate, including headers (at least 1). The queue holds one second of traffic or 256
     /// KiB, whichever is more, and then tail-drops.
@@ -116,25 +119,6 @@ pub struct NetworkConfig {
     pub duplicate: f64,
     /// The zone topology, if any. Its paths override `latency`, `jitter` and `loss`.
     pub zones: Option<Arc<Zones>>,
-}
-
-impl Default for NetworkConfig {
-    fn default() -> Self {
-        Self {
-            ip: IpVersion::V4,
-            latency: Duration::ZERO,
-            jitter: Duration::ZERO,
-            loss: 0.0,
-            loss_burst: 1.0,
-            rate_bits_per_second: None,
-            down_bits_per_second: None,
-            cpu_per_packet: Duration::ZERO,
-            groups: Vec::new(),
-            reorder: 0.0,
-            duplicate: 0.0,
-            zones: None,
-        }
-    }
 }
 
 impl NetworkConfig {

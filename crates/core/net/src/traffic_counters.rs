@@ -333,7 +333,7 @@ mod tests {
         };
 
         *traffic_counters.zone_bytes_mut(2) += 31 * scale;
-        for category in MessageCategory::ALL {
+        for &category in MessageCategory::ALL {
             for _ in 0..scale {
                 let payload = 100 + category.index();
                 traffic_counters.message(category, MessageSizes { payload, compressed: payload / 2 });

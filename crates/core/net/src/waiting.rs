@@ -2,17 +2,13 @@
 
 use std::collections::VecDeque;
 
+use smart_default::SmartDefault;
+
 /// A bounded queue that drops its oldest messages on overflow.
-#[derive(Debug)]
+#[derive(Debug, SmartDefault)]
 pub(crate) struct WaitingMessages<M> {
     messages: VecDeque<(usize, M)>,
     bytes: usize,
-}
-
-impl<M> Default for WaitingMessages<M> {
-    fn default() -> Self {
-        Self { messages: VecDeque::new(), bytes: 0 }
-    }
 }
 
 impl<M> WaitingMessages<M> {

@@ -2,28 +2,19 @@
 
 use std::collections::BTreeMap;
 
+use smart_default::SmartDefault;
+
 use crate::Time;
 
 /// A queue that yields each value once its deadline has passed. Ties are broken in insertion order.
-#[derive(Debug)]
+#[derive(Debug, SmartDefault)]
 pub struct DelayQueue<T> {
     values: BTreeMap<(Time, u64), T>,
     /// Insertion counter, used to break ties.
     pushed: u64,
 }
 
-impl<T> Default for DelayQueue<T> {
-    fn default() -> Self {
-        Self::new()
-    }
-}
-
 impl<T> DelayQueue<T> {
-    /// Creates an empty queue.
-    pub const fn new() -> Self {
-        Self { values: BTreeMap::new(), pushed: 0 }
-    }
-
     /// Adds a value that is due at `at`.
     pub fn push(&mut self, at: Time, value: T) {
         self.pushed += 1;

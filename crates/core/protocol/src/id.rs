@@ -1,7 +1,5 @@
 //! Node IDs and their wire encoding.
 
-use std::fmt;
-
 use serde::{Deserialize, Serialize};
 
 use crate::DecodeError;
@@ -17,7 +15,21 @@ pub const MAX_ZONES: usize = 64;
 /// Small integers save memory, but production systems identify members by random 16-byte IDs. To keep
 /// bandwidth figures realistic, messages carry the 16 incompressible bytes of [`NodeId::to_wire`] unless the
 /// peers have negotiated shorter aliases.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(
+    Clone,
+    Copy,
+    PartialEq,
+    Eq,
+    Hash,
+    PartialOrd,
+    Ord,
+    Serialize,
+    Deserialize,
+    derive_more::Display,
+    derive_more::Debug,
+)]
+#[display("n{_0}")]
+#[debug("{self}")]
 pub struct NodeId(pub u32);
 
 impl NodeId {
@@ -43,18 +55,6 @@ impl NodeId {
     #[inline]
     pub const fn index(self) -> usize {
         self.0 as usize
-    }
-}
-
-impl fmt::Debug for NodeId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "n{}", self.0)
-    }
-}
-
-impl fmt::Display for NodeId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "n{}", self.0)
     }
 }
 

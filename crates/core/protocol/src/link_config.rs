@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use smart_default::SmartDefault;
+
 use crate::mix;
 
 /// Maximum number of bytes queued for a connection or its stream. This fits the full state of 10,000 nodes
@@ -21,57 +23,50 @@ const MIN_QUIC_IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 ///
 /// A connection is *pinned* while the protocol holds it open with
 /// [`Output::Pin`](crate::Output::Pin).
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, SmartDefault)]
 pub struct PoolConfig {
     /// Maximum number of connections per node, including those that are handshaking or closing. At the limit,
     /// the node neither accepts nor dials new ones.
+    #[default(256)]
     pub connections: usize,
     /// Maximum number of concurrent dials.
+    #[default(4)]
     pub max_concurrent_dials: usize,
     /// How long a dial may take before it fails.
+    #[default(Duration::from_secs(3))]
     pub dial_timeout: Duration,
     /// Mean delay before the first retry of a failed dial. It doubles with each failure.
+    #[default(Duration::from_secs(1))]
     pub back_off_min: Duration,
     /// Upper bound on the mean retry delay. A connection that stays up this long resets the backoff.
+    #[default(Duration::from_secs(32))]
     pub back_off_max: Duration,
     /// Maximum number of unpinned connections. The least recently used are evicted first, unless they were
     /// active within `eviction_grace`.
+    #[default(32)]
     pub unpinned: usize,
     /// How long a connection is protected from eviction after carrying a message. This gives a seed time to
     /// respond when many nodes join through it at once.
+    #[default(Duration::from_secs(1))]
     pub eviction_grace: Duration,
     /// Idle timeout for unpinned connections. The peer may have pinned its end, so this must exceed the
     /// longest gap between the peer's messages.
+    #[default(Duration::from_secs(20))]
     pub idle_timeout: Duration,
     /// Maximum number of messages queued for a pending connection. The oldest are dropped first.
+    #[default(256)]
     pub waiting_messages: usize,
     /// Maximum number of bytes queued for a pending connection. A single message may exceed it.
+    #[default(BACKLOG_BYTES)]
     pub waiting_bytes: usize,
     /// Maximum number of peers with a connection, a dial or queued messages. Beyond it, dials fail and
     /// messages are dropped.
+    #[default(4_096)]
     pub peers: usize,
     /// QUIC's `max_ack_delay`, from 1 to 25 ms. Senders add it to their retransmission timeout, so a lower
     /// value speeds up loss recovery at the cost of more ACK-only packets.
+    #[default(Self::DEFAULT_ACK_DELAY)]
     pub ack_delay: Duration,
-}
-
-impl Default for PoolConfig {
-    fn default() -> Self {
-        Self {
-            connections: 256,
-            max_concurrent_dials: 4,
-            dial_timeout: Duration::from_secs(3),
-            back_off_min: Duration::from_secs(1),
-            back_off_max: Duration::from_secs(32),
-            unpinned: 32,
-            eviction_grace: Duration::from_secs(1),
-            idle_timeout: Duration::from_secs(20),
-            waiting_messages: 256,
-            waiting_bytes: BACKLOG_BYTES,
-            peers: 4_096,
-            ack_delay: Self::DEFAULT_ACK_DELAY,
-        }
-    }
 }
 
 impl PoolConfig {

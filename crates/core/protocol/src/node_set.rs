@@ -25,11 +25,6 @@ impl NodeSet {
         self.0.count_ones(..)
     }
 
-    /// An empty set.
-    pub const fn new() -> Self {
-        Self(FixedBitSet::new())
-    }
-
     /// Whether the set contains `node`.
     #[inline]
     pub fn contains(&self, node: NodeId) -> bool {

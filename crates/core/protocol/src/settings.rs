@@ -170,7 +170,7 @@ pub fn cluster_wide(schema: &mut Schema) {
     schema.insert(CLUSTER_WIDE.to_owned(), true.into());
 }
 
-/// Declares an enum whose variants have the same names in scenarios, schemas and messages.
+/// Declares an enum whose variants have the same names in scenarios, schemas, results and messages.
 #[macro_export]
 macro_rules! choices {
     (
@@ -187,7 +187,7 @@ macro_rules! choices {
             /// All values, in declaration order.
             $visibility const ALL: &'static [Self] = &[$(Self::$Variant,)+];
 
-            /// The name used in scenarios.
+            /// The name that users see.
             $visibility const fn name(self) -> &'static str {
                 match self {
                     $(Self::$Variant => $name,)+

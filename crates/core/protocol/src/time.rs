@@ -1,7 +1,6 @@
 //! Timestamps that work in both real and virtual time.
 
 use std::{
-    fmt,
     ops::{Add, AddAssign, Sub},
     time::Duration,
 };
@@ -9,7 +8,10 @@ use std::{
 use serde::{Deserialize, Serialize};
 
 /// An instant on a node's own clock, in nanoseconds since the run began.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Default, Serialize, Deserialize)]
+#[derive(
+    Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Default, Serialize, Deserialize, derive_more::Debug,
+)]
+#[debug("{:.6}s", self.seconds())]
 pub struct Time(pub u64);
 
 impl Time {
@@ -58,11 +60,5 @@ impl Sub for Time {
 
     fn sub(self, earlier: Self) -> Duration {
         self.since(earlier)
-    }
-}
-
-impl fmt::Debug for Time {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:.6}s", self.seconds())
     }
 }

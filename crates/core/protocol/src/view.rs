@@ -4,33 +4,22 @@ use std::{borrow::Cow, sync::Arc, time::Duration};
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Dot, Entry, NodeId, Value, WarmBoot};
+use crate::{Dot, Entry, NodeId, Value, WarmBoot, choices};
 
-/// A node's view of a member.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum Status {
-    /// The node has not heard of this member.
-    Unknown,
-    /// Considered alive.
-    Alive,
-    /// Suspected of having failed.
-    Suspect,
-    /// Declared dead.
-    Dead,
-    /// Left gracefully.
-    Left,
-}
-
-impl Status {
-    /// The status in lowercase.
-    pub const fn name(self) -> &'static str {
-        match self {
-            Self::Unknown => "unknown",
-            Self::Alive => "alive",
-            Self::Suspect => "suspect",
-            Self::Dead => "dead",
-            Self::Left => "left",
-        }
+choices! {
+    /// A node's view of a member.
+    #[derive(Hash, PartialOrd, Ord)]
+    pub enum Status {
+        /// The node has not heard of this member.
+        Unknown = "unknown",
+        /// Considered alive.
+        Alive = "alive",
+        /// Suspected of having failed.
+        Suspect = "suspect",
+        /// Declared dead.
+        Dead = "dead",
+        /// Left gracefully.
+        Left = "left",
     }
 }
 

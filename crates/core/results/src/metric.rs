@@ -3,10 +3,10 @@
 mod table;
 mod values;
 
-use std::{fmt, sync::LazyLock};
+use std::sync::LazyLock;
 
 use derive_more::Display;
-use rumormill_protocol::{MessageCategory, Observations};
+use rumormill_protocol::{MessageCategory, Observations, choices};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _};
 
 use crate::Unit;
@@ -31,7 +31,8 @@ pub const DATA_LOSSES: [Metric; 6] =
     [UNDELIVERED, UNDELIVERED_NEW, DISAPPEARED, REJECTED_WRITES, LOST_KEYS, DIVERGED];
 
 /// A row of the [table](TABLE), narrowed to one statistic or message type if it has several.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, derive_more::Display)]
+#[display("{}", self.name())]
 pub struct Metric {
     /// The name of the row, without a statistic or message type.
     pub base_name: &'static str,
@@ -165,43 +166,27 @@ pub enum MetricGroup {
     Load,
 }
 
-/// A summary statistic of a distribution.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Statistic {
-    /// The arithmetic mean.
-    Mean,
-    /// The median.
-    P50,
-    /// The 90th percentile.
-    P90,
-    /// The 95th percentile.
-    P95,
-    /// The 99th percentile.
-    P99,
-    /// The 99.9th percentile.
-    P999,
-    /// The maximum.
-    Max,
+choices! {
+    /// A summary statistic of a distribution, named by the suffix of its metric.
+    pub enum Statistic {
+        /// The arithmetic mean.
+        Mean = "mean",
+        /// The median.
+        P50 = "p50",
+        /// The 90th percentile.
+        P90 = "p90",
+        /// The 95th percentile.
+        P95 = "p95",
+        /// The 99th percentile.
+        P99 = "p99",
+        /// The 99.9th percentile.
+        P999 = "p999",
+        /// The maximum.
+        Max = "max",
+    }
 }
 
 impl Statistic {
-    /// All statistics, in display order.
-    pub const ALL: [Self; 7] =
-        [Self::Mean, Self::P50, Self::P90, Self::P95, Self::P99, Self::P999, Self::Max];
-
-    /// The suffix of a metric's name.
-    pub const fn key(self) -> &'static str {
-        match self {
-            Self::Mean => "mean",
-            Self::P50 => "p50",
-            Self::P90 => "p90",
-            Self::P95 => "p95",
-            Self::P99 => "p99",
-            Self::P999 => "p999",
-            Self::Max => "max",
-        }
-    }
-
     /// The corresponding quantile, or `None` for the mean.
     pub const fn quantile(self) -> Option<f64> {
         match self {
@@ -228,9 +213,9 @@ impl Metric {
     pub fn parts(self) -> Vec<Self> {
         match self.kind {
             Kind::Scalar => vec![self],
-            Kind::Distribution => Statistic::ALL.map(|statistic| self.at(statistic)).into(),
+            Kind::Distribution => Statistic::ALL.iter().map(|&statistic| self.at(statistic)).collect(),
             Kind::PerMessageType => {
-                let types = MessageCategory::ALL.map(MessageCategory::name).into_iter();
+                let types = MessageCategory::ALL.iter().map(|category| category.name());
                 types.chain(OVERHEAD_TYPES).chain(PROGRAM_TYPES).map(|name| self.of_type(name)).collect()
             }
         }
@@ -278,7 +263,7 @@ impl Metric {
     /// The description with the statistic or message type, for tables and charts.
     pub fn label(self) -> String {
         match (self.statistic, self.message_type) {
-            (Some(statistic), _) => format!("{}, {}", self.description, statistic.key()),
+            (Some(statistic), _) => format!("{}, {}", self.description, statistic.name()),
             (_, Some(message_type)) => format!("{} {message_type}", self.description),
             _ => self.description.to_owned(),
         }
@@ -286,7 +271,7 @@ impl Metric {
 
     /// The statistic or the message type.
     pub fn suffix(self) -> Option<&'static str> {
-        self.statistic.map(Statistic::key).or(self.message_type)
+        self.statistic.map(Statistic::name).or(self.message_type)
     }
 
     /// What a histogram records for a value of 1. Its samples are integers, so times are in microseconds.
@@ -329,12 +314,6 @@ impl Metric {
     /// Whether it is a time that the cluster took for something after its boot.
     pub fn is_latency(self) -> bool {
         self.unit == Unit::Seconds && self.basis == Basis::Times && self.group != MetricGroup::Boot
-    }
-}
-
-impl fmt::Display for Metric {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        out.pad(&self.name())
     }
 }
 

@@ -12,8 +12,6 @@ mod point;
 mod samples;
 mod setup;
 
-use std::fmt;
-
 use rumormill_scenario::FaultKind;
 use serde::{Deserialize, Serialize};
 
@@ -401,8 +399,11 @@ impl Report {
 }
 
 /// Ordered so that the status of a whole is the maximum of its parts.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, derive_more::Display,
+)]
 #[serde(rename_all = "UPPERCASE")]
+#[display(rename_all = "UPPERCASE")]
 pub enum Status {
     /// The result is valid and has no thresholds.
     #[default]
@@ -426,17 +427,5 @@ impl Status {
     /// `PASS` or `FAIL`.
     pub const fn from_passed(passed: bool) -> Self {
         if passed { Self::Pass } else { Self::Fail }
-    }
-}
-
-impl fmt::Display for Status {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        out.pad(match self {
-            Self::Ok => "OK",
-            Self::Pass => "PASS",
-            Self::Fail => "FAIL",
-            Self::Stopped => "STOPPED",
-            Self::Invalid => "INVALID",
-        })
     }
 }

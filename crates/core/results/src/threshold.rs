@@ -2,8 +2,6 @@
 
 mod check;
 
-use std::fmt;
-
 use rumormill_protocol::Error;
 
 use crate::{Better, Metric, MetricGroup, Run, Unit, metric};
@@ -11,7 +9,8 @@ use crate::{Better, Metric, MetricGroup, Run, Unit, metric};
 pub use self::check::*;
 
 /// A bound on a metric, or on its change between two results (`bandwidth <= +10%`).
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, derive_more::Display)]
+#[display("{text}")]
 pub struct Threshold {
     metric: Metric,
     selector: Selector,
@@ -158,13 +157,6 @@ impl Threshold {
     /// The rows that the threshold applies to.
     pub const fn selector(&self) -> &Selector {
         &self.selector
-    }
-}
-
-/// The threshold as the user wrote it.
-impl fmt::Display for Threshold {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        out.write_str(&self.text)
     }
 }
 

@@ -35,7 +35,7 @@ const MAX_DEPTH: usize = 8;
 /// Builds a scenario by applying layers (presets, files and overrides) on top of the defaults.
 ///
 /// Each layer is validated as it is applied, so an error points at the layer that caused it.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct ScenarioBuilder {
     pub(crate) protocols: Protocols,
     /// While a case is being resolved, the axes of its matrix.
@@ -62,17 +62,7 @@ pub type ReadText = fn(&Path, &str) -> Result<String, Error>;
 impl ScenarioBuilder {
     /// Creates a builder that accepts the given protocols.
     pub fn new(protocols: Protocols) -> Self {
-        Self {
-            protocols,
-            expanded_axes: Vec::new(),
-            explicit: Table::new(),
-            axes: Vec::new(),
-            has_default_size: false,
-            shortest_warm_up: None,
-            value_file: None,
-            trace: None,
-            files: None,
-        }
+        Self { protocols, ..Self::default() }
     }
 
     /// Lets subsequent layers refer to files in `directory`. By default, a scenario can't read files.

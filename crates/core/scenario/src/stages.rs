@@ -36,9 +36,6 @@ pub struct WriteStage {
 }
 
 impl WriteStage {
-    /// The maximum number of stages in a scenario.
-    pub const MAX_COUNT: usize = MAX_STAGES;
-
     /// A stage with a constant rate.
     pub const fn constant(duration: Duration, writes_per_second: f64) -> Self {
         Self { duration, writes_per_second, ramp: false }

@@ -3,8 +3,8 @@
 use std::{net::SocketAddr, sync::Arc};
 
 use rumormill_protocol::{
-    Channel, ClusterShape, Command, ConnectionEvent, Error, Footprint, Identity, MessageCategory, NodeId,
-    NodeSet, Output, PoolConfig, Protocol, ProtocolSpec, StartParams, Status, Time, View, WarmBoot,
+    ClusterShape, Command, ConnectionEvent, Error, Footprint, Identity, MessageCategory, NodeId, NodeSet,
+    Output, PoolConfig, Protocol, ProtocolSpec, StartParams, Status, Time, View, WarmBoot,
 };
 use serde::{Deserialize, Serialize};
 
@@ -157,15 +157,10 @@ impl Protocol for AllToAll {
 
         match body {
             AllToAllBody::Ping { known } => {
-                self.core.send(from, Channel::Datagram, MessageCategory::Ack, AllToAllBody::Ack);
+                self.core.send_datagram(from, MessageCategory::Ack, AllToAllBody::Ack);
                 if known as usize > self.core.member_table.known_count() && !self.requested_members {
                     self.requested_members = true;
-                    self.core.send(
-                        from,
-                        Channel::Stream,
-                        MessageCategory::Members,
-                        AllToAllBody::MembersRequest,
-                    );
+                    self.core.send(from, MessageCategory::Members, AllToAllBody::MembersRequest);
                 }
             }
             AllToAllBody::Ack => self.mark_alive(from),
@@ -215,7 +210,7 @@ impl Protocol for AllToAll {
                 has: self.core.writes.version(peer),
                 address: self.core.start.address,
             };
-            self.core.send(peer, Channel::Stream, MessageCategory::Hello, hello);
+            self.core.send(peer, MessageCategory::Hello, hello);
         }
     }
 
@@ -254,7 +249,7 @@ impl Protocol for AllToAll {
             | (Command::WarmBoot(_) | Command::Join { .. } | Command::Propose { .. }, _) => {}
             (Command::Leave, _) => {
                 for peer in self.established_peers() {
-                    self.core.send(peer, Channel::Stream, MessageCategory::Leave, AllToAllBody::Leave);
+                    self.core.send(peer, MessageCategory::Leave, AllToAllBody::Leave);
                 }
                 self.core.lifecycle = NodeLifecycle::Left;
             }
@@ -265,7 +260,7 @@ impl Protocol for AllToAll {
                     for peer in self.established_peers() {
                         let body =
                             AllToAllBody::Writes { writer: None, writes: vec![KeyWrite::from_entry(&entry)] };
-                        self.core.send(peer, Channel::Stream, MessageCategory::Delta, body);
+                        self.core.send(peer, MessageCategory::Delta, body);
                     }
                 }
             }
@@ -304,7 +299,7 @@ impl AllToAll {
         let known = self.core.member_table.known_count() as u32;
         for (id, member) in self.core.other_members() {
             if member.status != Status::Left {
-                self.core.send(id, Channel::Datagram, MessageCategory::Probe, AllToAllBody::Ping { known });
+                self.core.send_datagram(id, MessageCategory::Probe, AllToAllBody::Ping { known });
             }
             if member.status == Status::Alive && !self.awaiting_connection.contains(id) {
                 self.core.deadlines.set(id, due);
@@ -320,12 +315,7 @@ impl AllToAll {
         let live = self.established_peers().into_iter().find(|&peer| self.core.status(peer) == Status::Alive);
         if let Some(peer) = live {
             self.awaiting_writes.remove(writer);
-            self.core.send(
-                peer,
-                Channel::Stream,
-                MessageCategory::Pull,
-                AllToAllBody::WritesRequest(Identity(writer)),
-            );
+            self.core.send(peer, MessageCategory::Pull, AllToAllBody::WritesRequest(Identity(writer)));
         }
     }
 
@@ -395,12 +385,7 @@ impl AllToAll {
     fn send_writes(&mut self, to: NodeId, writer: NodeId, version: u64) {
         let named = (writer != self.core.start.me).then_some(Identity(writer));
         for writes in chunks(self.core.writes.writes_after(writer, version)) {
-            self.core.send(
-                to,
-                Channel::Stream,
-                MessageCategory::Delta,
-                AllToAllBody::Writes { writer: named, writes },
-            );
+            self.core.send(to, MessageCategory::Delta, AllToAllBody::Writes { writer: named, writes });
         }
     }
 
@@ -420,12 +405,7 @@ impl AllToAll {
             self.core.member_table.iter().map(|(id, member)| (Identity(id), member)).collect();
         members.sort_by_key(|(_, member)| member.status == Status::Dead);
         for part in members.chunks(MEMBERS_PER_MESSAGE) {
-            self.core.send(
-                to,
-                Channel::Stream,
-                MessageCategory::Members,
-                AllToAllBody::Members(part.to_vec()),
-            );
+            self.core.send(to, MessageCategory::Members, AllToAllBody::Members(part.to_vec()));
         }
     }
 

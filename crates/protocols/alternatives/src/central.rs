@@ -3,11 +3,11 @@
 use std::{collections::BTreeMap, net::SocketAddr, sync::Arc};
 
 use rumormill_protocol::{
-    Channel, ClusterShape, Command, ConnectionEvent, Contact, Entry, Error, Footprint, Identity, Key,
-    MessageCategory, NodeId, Output, PoolConfig, Protocol, ProtocolSpec, StartParams, Status, Time, View,
-    WarmBoot,
+    ClusterShape, Command, ConnectionEvent, Contact, Entry, Error, Footprint, Identity, Key, MessageCategory,
+    NodeId, Output, PoolConfig, Protocol, ProtocolSpec, StartParams, Status, Time, View, WarmBoot,
 };
 use serde::{Deserialize, Serialize};
+use smart_default::SmartDefault;
 
 use crate::{
     codec::{self, CHUNK_BYTES, KeyWrite, chunks},
@@ -67,19 +67,13 @@ pub struct Central {
 }
 
 /// Configuration for [`Central`], shared by all nodes.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, SmartDefault)]
 pub struct CentralConfig {
     /// Heartbeat and suspicion timing.
     pub timing: BaselineTiming,
     /// The node to which all others report.
+    #[default(NodeId(0))]
     pub coordinator: NodeId,
-}
-
-impl Default for CentralConfig {
-    /// Node 0 is the coordinator.
-    fn default() -> Self {
-        Self { timing: BaselineTiming::default(), coordinator: NodeId(0) }
-    }
 }
 
 /// A message between nodes of [`Central`].
@@ -202,12 +196,7 @@ impl Protocol for Central {
         match body {
             CentralBody::CoordinatorRequest => {
                 if let Some(address) = self.address {
-                    self.core.send(
-                        from,
-                        Channel::Stream,
-                        MessageCategory::Hello,
-                        CentralBody::Coordinator { address },
-                    );
+                    self.core.send(from, MessageCategory::Hello, CentralBody::Coordinator { address });
                 }
             }
             body if self.is_coordinator() => self.handle_member_message(now, from, generation, body),
@@ -226,7 +215,7 @@ impl Protocol for Central {
         self.is_established = false;
         if link == ConnectionEvent::Up {
             let address = self.core.start.address;
-            self.core.send(peer, Channel::Stream, MessageCategory::Hello, CentralBody::Hello { address });
+            self.core.send(peer, MessageCategory::Hello, CentralBody::Hello { address });
         }
     }
 
@@ -260,7 +249,7 @@ impl Protocol for Central {
                     *id == self.coordinator || self.is_coordinator() && member.is_up()
                 });
                 for (id, _) in members.collect::<Vec<_>>() {
-                    self.core.send(id, Channel::Stream, MessageCategory::Leave, CentralBody::Leave);
+                    self.core.send(id, MessageCategory::Leave, CentralBody::Leave);
                 }
                 self.core.lifecycle = NodeLifecycle::Left;
             }
@@ -270,7 +259,7 @@ impl Protocol for Central {
                     self.record_change(CentralUpdate::write(&entry));
                 } else if self.is_established {
                     let writes = CentralBody::Writes(vec![KeyWrite::from_entry(&entry)]);
-                    self.core.send(self.coordinator, Channel::Stream, MessageCategory::Delta, writes);
+                    self.core.send(self.coordinator, MessageCategory::Delta, writes);
                 }
             }
             (Command::Delete { request_id, .. }, _) => self.core.delete(request_id),
@@ -332,12 +321,7 @@ impl Central {
         if self.is_coordinator() {
             let address = self.core.start.address;
             for seed in seeds.iter().filter(|seed| seed.id != me) {
-                self.core.send(
-                    seed.id,
-                    Channel::Stream,
-                    MessageCategory::Hello,
-                    CentralBody::Coordinator { address },
-                );
+                self.core.send(seed.id, MessageCategory::Hello, CentralBody::Coordinator { address });
             }
             return;
         }
@@ -370,7 +354,7 @@ impl Central {
                 self.mark_alive(now, from, MemberEntry { generation, status: Status::Alive, address });
                 self.core.out.pin(from);
                 let has = self.core.writes.version(from);
-                self.core.send(from, Channel::Stream, MessageCategory::Hello, CentralBody::Welcome { has });
+                self.core.send(from, MessageCategory::Hello, CentralBody::Welcome { has });
             }
             CentralBody::Writes(writes) => self.record_writes(from, writes),
             CentralBody::RecoveredWrites(writes) => self.record_writes(self.coordinator, writes),
@@ -427,7 +411,7 @@ impl Central {
     fn respond_to_report(&mut self, to: NodeId, generation: u32, member_position: u64) {
         let end = self.position;
         if member_position == end {
-            self.core.send(to, Channel::Datagram, MessageCategory::Ack, CentralBody::Ack);
+            self.core.send_datagram(to, MessageCategory::Ack, CentralBody::Ack);
             return;
         }
 
@@ -457,7 +441,7 @@ impl Central {
         }
 
         let changes = CentralBody::Changes { from: member_position, changes, upto, more: upto < end };
-        self.core.send(to, Channel::Datagram, MessageCategory::Delta, changes);
+        self.core.send_datagram(to, MessageCategory::Delta, changes);
     }
 }
 
@@ -473,7 +457,6 @@ impl Central {
             for writes in chunks(self.core.writes.writes_after(self.coordinator, 0)) {
                 self.core.send(
                     self.coordinator,
-                    Channel::Stream,
                     MessageCategory::Delta,
                     CentralBody::RecoveredWrites(writes),
                 );
@@ -490,12 +473,7 @@ impl Central {
             CentralBody::Welcome { has } => {
                 self.is_established = true;
                 for writes in chunks(self.core.writes.writes_after(self.core.start.me, has)) {
-                    self.core.send(
-                        self.coordinator,
-                        Channel::Stream,
-                        MessageCategory::Delta,
-                        CentralBody::Writes(writes),
-                    );
+                    self.core.send(self.coordinator, MessageCategory::Delta, CentralBody::Writes(writes));
                 }
                 if self.position == 0 {
                     self.send_report(MessageCategory::Pull);
@@ -545,12 +523,7 @@ impl Central {
     }
 
     fn send_report(&mut self, category: MessageCategory) {
-        self.core.send(
-            self.coordinator,
-            Channel::Datagram,
-            category,
-            CentralBody::Report { position: self.position },
-        );
+        self.core.send_datagram(self.coordinator, category, CentralBody::Report { position: self.position });
     }
 
     /// Stores the coordinator's address, and requests a persistent connection to it.
@@ -566,7 +539,7 @@ impl Central {
     fn query_seed(&mut self) {
         if let Some(&seed) = self.seeds.first() {
             self.seeds.rotate_left(1);
-            self.core.send(seed, Channel::Stream, MessageCategory::Hello, CentralBody::CoordinatorRequest);
+            self.core.send(seed, MessageCategory::Hello, CentralBody::CoordinatorRequest);
         }
     }
 }

@@ -56,7 +56,7 @@ impl<M> NodeCore<M> {
             member_table: MemberTable::default(),
             writes: WriteStore::default(),
             stores_all_writes: true,
-            out: Outbox::new(),
+            out: Outbox::default(),
             deadlines: Deadlines::default(),
             received: 0,
         }
@@ -192,8 +192,15 @@ impl<M> NodeCore<M> {
 }
 
 impl<B> NodeCore<BaselineMessage<B>> {
-    pub(crate) fn send(&mut self, to: NodeId, channel: Channel, category: MessageCategory, body: B) {
-        self.out.send(to, channel, category, BaselineMessage { generation: self.start.generation, body });
+    /// Sends a message reliably.
+    pub(crate) fn send(&mut self, to: NodeId, category: MessageCategory, body: B) {
+        let message = BaselineMessage { generation: self.start.generation, body };
+        self.out.send(to, Channel::Stream, category, message);
+    }
+
+    pub(crate) fn send_datagram(&mut self, to: NodeId, category: MessageCategory, body: B) {
+        let message = BaselineMessage { generation: self.start.generation, body };
+        self.out.send(to, Channel::Datagram, category, message);
     }
 }
 

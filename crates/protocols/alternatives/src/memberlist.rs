@@ -173,7 +173,7 @@ impl Protocol for Memberlist {
             start: *start,
             config: settings.clone(),
             seeds: seeds.clone(),
-            out: Outbox::new(),
+            out: Outbox::default(),
             lifecycle: NodeLifecycle::Idle,
             warm: None,
             written: generation_base_counter(start.generation),

@@ -3,18 +3,15 @@
 use std::{collections::VecDeque, net::SocketAddr};
 
 use rumormill_protocol::{Channel, Event, MessageCategory, NodeId, Output};
+use smart_default::SmartDefault;
 
 /// A node's pending outputs, which are drained after every input.
-#[derive(Debug)]
+#[derive(Debug, SmartDefault)]
 pub(crate) struct Outbox<M> {
     queue: VecDeque<Output<M>>,
 }
 
 impl<M> Outbox<M> {
-    pub(crate) const fn new() -> Self {
-        Self { queue: VecDeque::new() }
-    }
-
     pub(crate) fn pop(&mut self) -> Option<Output<M>> {
         let output = self.queue.pop_front();
         if output.is_none() {

@@ -2,7 +2,7 @@
 
 use std::{
     collections::{BTreeSet, VecDeque},
-    fmt::{self, Arguments},
+    fmt::Arguments,
     io::{self, BufRead, BufReader, ErrorKind, Read, Write},
     os::{
         fd::AsFd,
@@ -88,23 +88,16 @@ pub(crate) struct ChildProcess {
 }
 
 /// Why no more lines can be read.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, derive_more::Display)]
 pub(crate) enum ReadError {
+    #[display("exited unexpectedly")]
     Exited,
+    #[display("did not respond within {} s", _0.as_secs())]
     TimedOut(Duration),
+    #[display("sent a response larger than {} MiB", MAX_RESPONSE_BYTES >> 20)]
     TooLong,
+    #[display("was interrupted")]
     Interrupted,
-}
-
-impl fmt::Display for ReadError {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Exited => out.write_str("exited unexpectedly"),
-            Self::TimedOut(limit) => write!(out, "did not respond within {} s", limit.as_secs()),
-            Self::TooLong => write!(out, "sent a response larger than {} MiB", MAX_RESPONSE_BYTES >> 20),
-            Self::Interrupted => out.write_str("was interrupted"),
-        }
-    }
 }
 
 impl ChildProcess {

@@ -7,6 +7,7 @@ use std::{
 };
 
 use rumormill_protocol::{Dot, Entry, Time, WarmBoot};
+use smart_default::SmartDefault;
 
 use crate::{
     membership::overlay::{RingIndex, Rings},
@@ -41,9 +42,11 @@ pub struct SharedCache {
 }
 
 /// A table whose unused entries are purged whenever it doubles in size, or sooner if the new ones are heavy.
+#[derive(SmartDefault)]
 struct Interned<K, V> {
     entries: BTreeMap<K, V>,
     /// The weight that may be added before the next purge.
+    #[default(CLEANUP_THRESHOLD)]
     room: usize,
 }
 
@@ -120,12 +123,6 @@ impl<K: Ord, V> Interned<K, V> {
         }
         self.room = self.room.saturating_sub(weight);
         self.entries.insert(key, value);
-    }
-}
-
-impl<K, V> Default for Interned<K, V> {
-    fn default() -> Self {
-        Self { entries: BTreeMap::new(), room: CLEANUP_THRESHOLD }
     }
 }
 

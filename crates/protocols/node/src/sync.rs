@@ -130,11 +130,6 @@ impl SyncStrategy {
         self.definition().description
     }
 
-    /// Whether writes are only sent in rounds, once per `node.sync_interval`.
-    pub fn is_periodic(self) -> bool {
-        self.definition().is_periodic
-    }
-
     /// Whether every round transfers the whole state, even without writes.
     pub fn sends_full_state(self) -> bool {
         self.definition().reconciliation == Reconciliation::FullState

@@ -1,7 +1,7 @@
 //! Selects the IP address that an agent's nodes bind to.
 
 use std::{
-    env, fmt, io,
+    env, io,
     net::{IpAddr, SocketAddr, UdpSocket},
     str::FromStr,
 };
@@ -20,7 +20,7 @@ const LAUNCH_HOST_VARIABLES: [&str; 2] = ["SLURM_LAUNCH_NODE_IPADDR", "SSH_CONNE
 const DEFAULT_ROUTE_PROBES: [&str; 2] = ["192.0.2.1", "2001:db8::1"];
 
 /// Selects the network that nodes use on a multihomed host.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, derive_more::Display)]
 pub enum Interface {
     /// The name of an interface, such as `eth1`.
     Name(String),
@@ -41,15 +41,6 @@ impl FromStr for Interface {
             ));
         }
         Ok(Self::Name(text.to_owned()))
-    }
-}
-
-impl fmt::Display for Interface {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Name(name) => name.fmt(out),
-            Self::Subnet(subnet) => subnet.fmt(out),
-        }
     }
 }
 

@@ -72,7 +72,7 @@ impl KernelTransit {
         Self {
             context,
             gso_batch: GsoBatch::default(),
-            inbox: ReceiveBuffers::new(),
+            inbox: ReceiveBuffers::default(),
             capacity: (buffer_bytes / BUFFERED_PACKET_BYTES).clamp(1, MAX_UNREAD),
             unread: Vec::new(),
             timeout: MAX_DROP_TIMEOUT,

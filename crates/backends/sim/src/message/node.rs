@@ -148,7 +148,7 @@ impl NodeGeneration for MessageNode {
             dirty: Vec::new(),
             pending_control: Vec::new(),
             acks: Vec::new(),
-            lost: DelayQueue::new(),
+            lost: DelayQueue::default(),
             messages: 0,
         }
     }

@@ -1,8 +1,8 @@
 //! Holds outgoing packets until the network model lets them arrive.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::sync::Arc;
 
-use rumormill_protocol::{NodeId, Time};
+use rumormill_protocol::{DelayQueue, NodeId, Time};
 
 use super::{Impairment, NetworkConfig, PacketProtocol, Uplink};
 use crate::{PacketLog, TrafficCounters};
@@ -19,15 +19,13 @@ pub const MAX_PACKETS_IN_FLIGHT: usize = 16_384;
 #[derive(Debug)]
 pub struct Egress<P> {
     uplink: Uplink,
-    /// Ordered by arrival time and then by send order.
-    in_flight: BTreeMap<(Time, u64), P>,
-    sent: u64,
+    in_flight: DelayQueue<P>,
 }
 
 impl<P: Clone> Egress<P> {
     /// See [`Uplink::new`].
     pub fn new(config: impl Into<Arc<NetworkConfig>>, sender: NodeId, seed: u64) -> Self {
-        Self { uplink: Uplink::new(config, sender, seed), in_flight: BTreeMap::new(), sent: 0 }
+        Self { uplink: Uplink::new(config, sender, seed), in_flight: DelayQueue::default() }
     }
 
     /// See [`Uplink::with_log`].
@@ -72,13 +70,12 @@ impl<P: Clone> Egress<P> {
 
     /// Pops the next packet that is due by `now`.
     pub fn poll_due(&mut self, now: Time) -> Option<P> {
-        let first = self.in_flight.first_entry().filter(|first| first.key().0 <= now)?;
-        Some(first.remove())
+        self.in_flight.pop_due(now)
     }
 
     /// The next arrival time.
     pub fn poll_timeout(&self) -> Option<Time> {
-        self.in_flight.first_key_value().map(|(&(arrival, _), _)| arrival)
+        self.in_flight.next_at()
     }
 
     /// See [`Uplink::record_unsent`].
@@ -101,8 +98,7 @@ impl<P: Clone> Egress<P> {
         if self.in_flight.len() >= MAX_PACKETS_IN_FLIGHT {
             return false;
         }
-        self.in_flight.insert((arrival, self.sent), packet);
-        self.sent += 1;
+        self.in_flight.push(arrival, packet);
         true
     }
 }

@@ -23,9 +23,6 @@ use rumormill_protocol::NodeId;
 use keys::{NullKey, digest};
 use session::NullIdentity;
 
-/// The name of this crypto provider.
-pub const CRYPTO_PROVIDER: &str = "null";
-
 /// The output size of HMAC-SHA-256.
 const SIGNATURE_BYTES: usize = 32;
 

@@ -198,7 +198,7 @@ impl CatchUpCollector {
 
     /// The nodes whose traffic currently counts.
     pub(crate) fn watched_nodes(&self) -> NodeSet {
-        let mut nodes = NodeSet::new();
+        let mut nodes = NodeSet::default();
         for episode in &self.open {
             nodes.union_with(&episode.behind);
         }

@@ -15,7 +15,7 @@ use crate::{
 ///
 /// This takes one bit per write per node and one per pair of writes, so the scenario caps the number of
 /// writes.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct ConflictsCollector {
     /// Whether the scenario has shared keys. Otherwise the collector records nothing.
     is_enabled: bool,
@@ -100,17 +100,7 @@ impl Collector for ConflictsCollector {
 
 impl ConflictsCollector {
     pub(crate) fn new(is_enabled: bool, nodes: usize) -> Self {
-        Self {
-            is_enabled,
-            numbers: BTreeMap::new(),
-            writes: Vec::new(),
-            known_by_node: vec![FixedBitSet::default(); nodes],
-            restarted: BTreeSet::new(),
-            disowned_writes: FixedBitSet::default(),
-            reported_pairs: BTreeSet::new(),
-            last_writes: BTreeMap::new(),
-            blind_overwrites: 0,
-        }
+        Self { is_enabled, known_by_node: vec![FixedBitSet::default(); nodes], ..Self::default() }
     }
 
     fn intern(&mut self, dot: Dot) -> usize {

@@ -17,7 +17,7 @@ use crate::{
 type Term = (NodeId, u64);
 
 /// Tracks which leader each node follows, and how long there was no leader or more than one.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct ElectionCollector {
     /// Whether the scenario lets nodes elect a leader.
     is_enabled: bool,
@@ -84,25 +84,7 @@ impl Collector for ElectionCollector {
 impl ElectionCollector {
     /// Creates the collector for `nodes` nodes, of which the first `initial_nodes` are up from the start.
     pub(crate) fn new(is_enabled: bool, nodes: usize, initial_nodes: usize, start: Time) -> Self {
-        Self {
-            is_enabled,
-            start,
-            leader_by_node: vec![None; nodes],
-            followers: BTreeMap::new(),
-            live: initial_nodes,
-            fresh_nodes: BTreeSet::new(),
-            acting_leaders: BTreeSet::new(),
-            paused: BTreeSet::new(),
-            agreed_term: None,
-            agreed_ended: false,
-            disagreeing_since: None,
-            agreements: Histogram::default(),
-            accumulated_until: Time::ZERO,
-            time_without_leader: Duration::ZERO,
-            first_led: None,
-            first_several: None,
-            time_with_several_leaders: Duration::ZERO,
-        }
+        Self { is_enabled, start, leader_by_node: vec![None; nodes], live: initial_nodes, ..Self::default() }
     }
 
     /// Records the leader that `node` now follows, if any.

@@ -1,19 +1,16 @@
 //! Deterministic downsampling of per-write values.
 
+use smart_default::SmartDefault;
+
 /// A bounded sample of per-write values, thinned by doubling its stride.
 ///
 /// Writes are selected by sequence number, so the sample doesn't depend on insertion order.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, SmartDefault)]
 pub(crate) struct WriteSample<T> {
     /// The sample has the writes whose numbers are multiples of this.
+    #[default(1)]
     stride: u64,
     values: Vec<(u64, T)>,
-}
-
-impl<T> Default for WriteSample<T> {
-    fn default() -> Self {
-        Self { stride: 1, values: Vec::new() }
-    }
 }
 
 impl<T> WriteSample<T> {

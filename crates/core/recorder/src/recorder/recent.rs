@@ -43,7 +43,7 @@ struct InFlight {
 impl InFlight {
     fn new(dot: Dot, receivers: &NodeSet, truth: &GroundTruth) -> Self {
         let is_ignored = truth.writes.ignored_nodes.contains(dot.writer);
-        let mut missing = if is_ignored { NodeSet::new() } else { receivers.clone() };
+        let mut missing = if is_ignored { NodeSet::default() } else { receivers.clone() };
         missing.remove(dot.writer);
 
         let count = missing.count();

@@ -1,7 +1,5 @@
 //! Attributes each byte on the wire to a message type or to the transport's overhead.
 
-use std::collections::BTreeMap;
-
 use rumormill_net::TrafficCounters;
 use rumormill_protocol::{IpVersion, MessageCategory};
 use rumormill_results::metric::{OVERHEAD_TYPES, PROGRAM_TYPES};
@@ -23,6 +21,7 @@ pub fn wire_bytes_by_category(
     }
 
     let messages = MessageCategory::ALL
+        .iter()
         .map(|category| (category.name(), i128::from(counters.compressed[category.index()])));
     let [handshake, ack, close, quic, tcp, headers] = OVERHEAD_TYPES;
     let transport = [
@@ -32,7 +31,7 @@ pub fn wire_bytes_by_category(
     ];
 
     let tcp_overhead = i128::from(counters.tcp_overhead_bytes);
-    let known: i128 = messages.iter().chain(&transport).map(|&(_, bytes)| bytes).sum::<i128>() + tcp_overhead;
+    let known: i128 = messages.clone().chain(transport).map(|(_, bytes)| bytes).sum::<i128>() + tcp_overhead;
     let packets = i128::from(counters.packets);
     let segments = i128::from(counters.tcp_packets);
     let overcounted_headers = i128::from(counters.overcounted_header_bytes);
@@ -42,12 +41,5 @@ pub fn wire_bytes_by_category(
         (headers, (packets - segments) * header - overcounted_headers),
     ];
 
-    messages.into_iter().chain(transport).chain(remainder).collect::<Vec<_>>().into_iter()
-}
-
-/// The bytes on the wire by category, without categories that sent nothing.
-pub fn bytes_by_category(counters: &TrafficCounters, ip: IpVersion) -> BTreeMap<String, u64> {
-    let all = wire_bytes_by_category(counters, ip)
-        .filter_map(|(category, bytes)| Some((category.to_owned(), u64::try_from(bytes).ok()?)));
-    all.filter(|(_, bytes)| *bytes > 0).collect()
+    messages.chain(transport).chain(remainder).collect::<Vec<_>>().into_iter()
 }

@@ -27,7 +27,7 @@ const MAX_WAIT: Duration = Duration::from_secs(300);
 ///
 /// A write is *open* until the recorder passes it to the collectors and calls [`forget`](Self::forget). It
 /// *counts* if it was scheduled during the measured phase.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Writes {
     /// Writes with a scheduled time in this range count.
     counted_period: Range<Time>,
@@ -167,27 +167,7 @@ pub(crate) struct WriteHistory {
 
 impl Writes {
     pub(crate) fn new(counted: Range<Time>, initial_versions: Vec<u64>) -> Self {
-        Self {
-            counted_period: counted,
-            initial_versions,
-            initial: BTreeMap::new(),
-            earlier_runs: BTreeMap::new(),
-            last_number: 0,
-            offered_count: 0,
-            pending: BTreeMap::new(),
-            open: BTreeMap::new(),
-            latest_by_key: BTreeMap::new(),
-            forgotten: BTreeMap::new(),
-            left_at: BTreeMap::new(),
-            rejections: BTreeMap::new(),
-            unissued: 0,
-            measures_latency_from_issue: false,
-            model: DeliveryModel::Log,
-            tracks_keys: false,
-            expects_new_nodes: false,
-            ignored_nodes: NodeSet::default(),
-            is_inspected: false,
-        }
+        Self { counted_period: counted, initial_versions, ..Self::default() }
     }
 
     /// All writes until now, for the next run on the same cluster.

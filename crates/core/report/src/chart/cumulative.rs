@@ -88,10 +88,10 @@ pub(crate) fn percentiles<'a>(report: &Report, metric: Metric) -> Drawing<'a> {
         let path = fractions
             .map(|fraction| (fraction, histogram.quantile(fraction) as f64 / metric.histogram_scale()));
 
-        let marks = Statistic::ALL.into_iter().filter_map(|statistic| {
+        let marks = Statistic::ALL.iter().filter_map(|&statistic| {
             let fraction = statistic.quantile().filter(|&fraction| fraction <= last)?;
             let value = entry.row.metrics.exact(metric.at(statistic))?;
-            Some(Mark::new(&format!("{}, {}", entry.name, statistic.key()), fraction, metric, value.into()))
+            Some(Mark::new(&format!("{}, {}", entry.name, statistic.name()), fraction, metric, value.into()))
         });
         lines.push(Line {
             path: path.collect(),

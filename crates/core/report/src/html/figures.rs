@@ -71,7 +71,7 @@ fn tail(summary: &Summary, row: &Row, metric: Metric) -> Markup {
                 @let value = cell(summary, row, metric.at(statistic)).unwrap_or_default();
                 @let is_peak = statistic == Statistic::Max && metric.unit == Unit::Rate;
                 div {
-                    dt { (if is_peak { "1 s peak" } else { statistic.key() }) }
+                    dt { (if is_peak { "1 s peak" } else { statistic.name() }) }
                     dd.(tone_class(value.tone)) { (value.text) }
                 }
             }

@@ -36,7 +36,7 @@ fn statistics(summary: &Summary, row: &Row) -> Table {
             Some(Cell { is_strong: metric.statistic == Some(statistic), ..cell })
         });
         let priority = if statistic == Statistic::P90 { Priority::Low } else { Priority::High };
-        table.ranked_column(priority, ["", statistic.key()], cells);
+        table.ranked_column(priority, ["", statistic.name()], cells);
     }
     table.column(["", "count"], metrics.map(|metric| row.samples.of(metric).map(units::count)));
     table

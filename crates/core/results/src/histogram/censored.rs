@@ -60,7 +60,7 @@ impl CensoredHistogram {
         // Samples beyond the histogram's range were clamped, so they are lower bounds too.
         let mut censored_from = MAX_US;
         let mut statistics = Vec::new();
-        for statistic in Statistic::ALL {
+        for &statistic in Statistic::ALL {
             let Some(fraction) = statistic.quantile() else { continue };
             let number = all.quantile(fraction);
             if self.censored.count() > 0 && self.is_lower_bound(&all, fraction) {
@@ -135,7 +135,7 @@ mod tests {
 
     #[test]
     fn without_missing_events_only_samples_out_of_range_are_lower_bounds() {
-        assert!(Statistic::ALL.into_iter().all(|wanted| !read([1, MAX_US / 100], &[], wanted).1));
+        assert!(Statistic::ALL.iter().all(|&wanted| !read([1, MAX_US / 100], &[], wanted).1));
         assert_eq!(
             [Mean, P50, Max].map(|wanted| read([1, 2, 3 * MAX_US], &[], wanted).1),
             [true, false, true]

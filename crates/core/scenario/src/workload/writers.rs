@@ -6,6 +6,7 @@ use rumormill_protocol::{
     settings::{Syntax, value_schema},
 };
 use schemars::Schema;
+use smart_default::SmartDefault;
 use toml::Value;
 
 use crate::{Case, NodeSelector, Owners, Scenario, node_selector::Amount};
@@ -13,16 +14,11 @@ use crate::{Case, NodeSelector, Owners, Scenario, node_selector::Amount};
 pub(crate) const KEY: &str = "workload.writers";
 
 /// The nodes that write.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, SmartDefault)]
 pub struct Writers {
     /// A count or a percentage.
+    #[default(NodeSelector::Percent(100.0))]
     amount: NodeSelector,
-}
-
-impl Default for Writers {
-    fn default() -> Self {
-        Self { amount: NodeSelector::Percent(100.0) }
-    }
 }
 
 impl Syntax for Writers {

@@ -36,7 +36,7 @@ struct Dial {
 
 impl ConnectionPool {
     pub(super) fn new(is_ipv6: bool) -> Self {
-        Self { out: Outbox::new(), is_ipv6, connected: NodeSet::new(), dials: BTreeMap::new() }
+        Self { out: Outbox::default(), is_ipv6, connected: NodeSet::default(), dials: BTreeMap::new() }
     }
 
     /// Registers a connection that is already open at warm boot.

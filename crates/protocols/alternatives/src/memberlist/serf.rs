@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use rumormill_protocol::{Dot, Event, NodeId, Time, Value};
+use smart_default::SmartDefault;
 
 use super::{
     Memberlist, NodeLifecycle,
@@ -20,9 +21,11 @@ pub(super) const MAX_WRITE_BYTES: usize = 440;
 /// Maximum number of intents to buffer for unknown members.
 const MAX_INTENTS: usize = 4_096;
 
-#[derive(Debug)]
+#[derive(Debug, SmartDefault)]
 pub(super) struct Serf {
+    #[default(1)]
     pub(super) clock: u64,
+    #[default(1)]
     pub(super) event_clock: u64,
     /// Events with a lower Lamport time were sent before this node joined, and are ignored.
     ignored_before: u64,
@@ -33,20 +36,6 @@ pub(super) struct Serf {
     early: BTreeMap<NodeId, (u64, bool)>,
     pub(super) intents: Queue,
     pub(super) events: Queue,
-}
-
-impl Default for Serf {
-    fn default() -> Self {
-        Self {
-            clock: 1,
-            event_clock: 1,
-            ignored_before: 0,
-            recent: BTreeMap::new(),
-            early: BTreeMap::new(),
-            intents: Queue::default(),
-            events: Queue::default(),
-        }
-    }
 }
 
 impl Serf {

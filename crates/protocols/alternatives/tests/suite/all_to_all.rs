@@ -28,7 +28,7 @@ fn an_idle_period_has_two_messages_per_ordered_pair() {
     for count in [5, 10, 20, 40] {
         let mut world = warm(count);
         let pairs = count as usize * (count as usize - 1);
-        assert_eq!(world.count(seconds(4), &MessageCategory::ALL), 4 * 2 * pairs);
+        assert_eq!(world.count(seconds(4), MessageCategory::ALL), 4 * 2 * pairs);
         assert_eq!(world.count(seconds(4), &[MessageCategory::Probe, MessageCategory::Ack]), 4 * 2 * pairs);
         assert!(world.events.is_empty());
     }

@@ -16,11 +16,11 @@ fn an_idle_period_has_one_report_and_one_ack_per_member() {
         let mut world = warm(count);
         let members = count as usize - 1;
         assert_eq!(world.count(seconds(4), &[MessageCategory::Probe]), 4 * members);
-        assert_eq!(world.count(seconds(4), &MessageCategory::ALL), 4 * 2 * members);
+        assert_eq!(world.count(seconds(4), MessageCategory::ALL), 4 * 2 * members);
         assert!(world.events.is_empty());
         world.crash(NodeId(3));
         world.run(seconds(12));
-        assert_eq!(world.count(seconds(4), &MessageCategory::ALL), 4 * 2 * (members - 1));
+        assert_eq!(world.count(seconds(4), MessageCategory::ALL), 4 * 2 * (members - 1));
     }
 }
 
@@ -112,7 +112,7 @@ fn a_restarted_member_returns_with_a_new_generation_and_all_writes() {
     };
     // It recovers k1 and k3, but not the old k2, which it has overwritten.
     assert_eq!(world.events.iter().filter(own).count(), 2);
-    assert_eq!(world.count(seconds(2), &MessageCategory::ALL), 2 * 2 * 8);
+    assert_eq!(world.count(seconds(2), MessageCategory::ALL), 2 * 2 * 8);
 }
 
 #[test]
@@ -180,7 +180,7 @@ fn a_node_can_join_through_an_ordinary_member() {
     assert!(world.live().all(|(_, node)| node.view().alive() == 30));
     assert!((2..30).all(|writer| only(&world.versions(writer)) == 200));
     assert_eq!(world.failure_event_count(), 0);
-    assert_eq!(world.count(seconds(2), &MessageCategory::ALL), 2 * 2 * 29, "only reports and acks remain");
+    assert_eq!(world.count(seconds(2), MessageCategory::ALL), 2 * 2 * 29, "only reports and acks remain");
 }
 
 #[test]
@@ -191,7 +191,7 @@ fn a_graceful_leave_is_not_a_failure() {
     assert_eq!((world.times(Event::Left(NodeId(4))).len(), world.failure_event_count()), (9, 0));
     world.nodes[4] = None;
     assert!(world.live().all(|(_, node)| node.view().alive() == 9));
-    assert_eq!(world.count(seconds(2), &MessageCategory::ALL), 2 * 2 * 8);
+    assert_eq!(world.count(seconds(2), MessageCategory::ALL), 2 * 2 * 8);
 }
 
 #[test]
@@ -200,7 +200,7 @@ fn members_send_no_reports_to_a_coordinator_that_left() {
     world.command(NodeId(0), Command::Leave);
     world.run(seconds(2));
     assert_eq!((only(&world.statuses(0)), world.failure_event_count()), (Status::Left, 0));
-    assert_eq!(world.count(seconds(5), &MessageCategory::ALL), 0);
+    assert_eq!(world.count(seconds(5), MessageCategory::ALL), 0);
 }
 
 #[test]

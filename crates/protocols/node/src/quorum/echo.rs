@@ -43,7 +43,7 @@ enum Reply<T> {
 impl<T: Tally> Echo<T> {
     /// Tracks a wave from `parent`. Each of `peers` is paired with whether to wait for its reply.
     pub(crate) fn new(parent: Option<NodeId>, own: T, peers: &[(NodeId, bool)], report_at: Time) -> Self {
-        let mut replies = PeerMap::new();
+        let mut replies = PeerMap::default();
         for &(peer, expected) in peers {
             replies.insert(peer, if expected { Reply::Awaited } else { Reply::MissingWrites });
         }

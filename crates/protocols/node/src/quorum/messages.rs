@@ -1,6 +1,7 @@
 //! Election and consensus messages.
 
 use rumormill_protocol::{NodeId, Value};
+use smart_default::SmartDefault;
 
 use super::echo::Tally;
 
@@ -75,19 +76,13 @@ pub struct Proposal {
 }
 
 /// One proposer's attempt to decide a slot. Higher ballots preempt lower ones.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, SmartDefault)]
 pub struct Ballot {
     /// The ballot number, starting at 1 in each slot.
     pub number: u64,
     /// The proposer.
+    #[default(NodeId(0))]
     pub proposer: NodeId,
-}
-
-impl Default for Ballot {
-    /// Returns a ballot lower than any real one.
-    fn default() -> Self {
-        Self { number: 0, proposer: NodeId(0) }
-    }
 }
 
 /// The payload of a [`Proposal`]. Requests spread as a *wave*, which every node forwards once.

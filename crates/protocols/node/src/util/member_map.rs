@@ -1,10 +1,11 @@
 //! A compact map keyed by member.
 
 use rumormill_protocol::NodeId;
+use smart_default::SmartDefault;
 
 /// A map that is usually tiny, but occasionally has an entry for every member. Keys are stored separately
 /// from values to keep searches cache-friendly.
-#[derive(Debug)]
+#[derive(Debug, SmartDefault)]
 pub(crate) struct MemberMap<T> {
     /// Indexes into `values`, sorted by member.
     indices: Vec<(NodeId, u32)>,
@@ -60,12 +61,6 @@ impl<T> MemberMap<T> {
 
     fn index(&self, member: NodeId) -> Result<usize, usize> {
         self.indices.binary_search_by_key(&member, |(known, _)| *known)
-    }
-}
-
-impl<T> Default for MemberMap<T> {
-    fn default() -> Self {
-        Self { indices: Vec::new(), values: Vec::new() }
     }
 }
 

@@ -1,22 +1,19 @@
 //! A compact map for per-peer state.
 
 use rumormill_protocol::NodeId;
+use smart_default::SmartDefault;
 
 /// The map grows linearly by this many entries, which bounds its spare capacity.
 const GROWTH_STEP: usize = 4;
 
 /// A small sorted map. Keys are stored separately from values to keep searches cache-friendly.
-#[derive(Debug)]
+#[derive(Debug, SmartDefault)]
 pub(crate) struct PeerMap<T> {
     peers: Vec<NodeId>,
     values: Vec<T>,
 }
 
 impl<T> PeerMap<T> {
-    pub(crate) const fn new() -> Self {
-        Self { peers: Vec::new(), values: Vec::new() }
-    }
-
     pub(crate) fn contains(&self, peer: NodeId) -> bool {
         self.index(peer).is_ok()
     }
@@ -86,11 +83,5 @@ impl<T> PeerMap<T> {
 
     fn index(&self, peer: NodeId) -> Result<usize, usize> {
         self.peers.binary_search(&peer)
-    }
-}
-
-impl<T> Default for PeerMap<T> {
-    fn default() -> Self {
-        Self::new()
     }
 }

@@ -50,7 +50,7 @@ impl WriterVersions {
     pub(super) fn insert(&mut self, node: NodeId, version: u64) {
         let index = self.position(version);
         if self.groups.get(index).is_none_or(|group| group.version != version) {
-            self.groups.insert(index, VersionGroup { version, nodes: NodeSet::new(), count: 0 });
+            self.groups.insert(index, VersionGroup { version, nodes: NodeSet::default(), count: 0 });
         }
         self.groups[index].nodes.insert(node);
         self.groups[index].count += 1;

@@ -86,11 +86,11 @@ pub(crate) struct NeighborChanges {
 }
 
 impl Neighbors {
-    pub(crate) const fn new(rings: Rings) -> Self {
+    pub(crate) fn new(rings: Rings) -> Self {
         Self {
             rings,
             ring_neighbors: Vec::new(),
-            wanted: PeerMap::new(),
+            wanted: PeerMap::default(),
             next_dial: None,
             all_were_up: true,
             own_moves: Vec::new(),

@@ -3,6 +3,7 @@
 use std::{collections::VecDeque, time::Duration};
 
 use rumormill_protocol::Time;
+use smart_default::SmartDefault;
 
 /// Target queueing delay, as in LEDBAT (RFC 6817). This roughly bounds how long writes can delay a probe.
 const QUEUE_DELAY: Duration = Duration::from_millis(100);
@@ -30,10 +31,12 @@ const MAX_GROWTH_FACTOR: f64 = 2.0;
 /// QUIC's loss-based congestion control only reacts when a queue overflows. By then probes are delayed by a
 /// second, and live nodes get suspected. Instead, we request acknowledgments (*flow acks*) and size the
 /// window from their delay, like FAST TCP (Jin, Wei and Low, INFOCOM 2004).
-#[derive(Debug)]
+#[derive(Debug, SmartDefault)]
 pub(super) struct Window {
+    #[default(INITIAL_BYTES)]
     size_bytes: usize,
     /// Bytes that the bottleneck link transmits between two flow acks.
+    #[default(INITIAL_BYTES / FLOW_ACKS)]
     message_bytes: usize,
     /// Bytes sent but not yet acknowledged.
     unacked_bytes: usize,
@@ -42,7 +45,9 @@ pub(super) struct Window {
     /// Outstanding flow ack requests, oldest first.
     requests: VecDeque<Request>,
     /// Initially set, so that the first request precedes any values and measures the unloaded path.
+    #[default(true)]
     needs_measurement: bool,
+    #[default(Duration::MAX)]
     round_trip_min: Duration,
     /// The queueing delays that the last flow ack revealed, on the way to the peer and back.
     queued: Duration,
@@ -60,24 +65,6 @@ struct Request {
     bytes: usize,
     /// Total unacknowledged bytes when the request was sent.
     in_flight_bytes: usize,
-}
-
-impl Default for Window {
-    fn default() -> Self {
-        Self {
-            size_bytes: INITIAL_BYTES,
-            message_bytes: INITIAL_BYTES / FLOW_ACKS,
-            unacked_bytes: 0,
-            unrequested_bytes: 0,
-            requests: VecDeque::new(),
-            needs_measurement: true,
-            round_trip_min: Duration::MAX,
-            queued: Duration::ZERO,
-            queued_back: Duration::ZERO,
-            one_way_min_us: None,
-            small_since: None,
-        }
-    }
 }
 
 impl Window {

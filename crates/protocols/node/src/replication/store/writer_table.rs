@@ -3,6 +3,7 @@
 use std::ops::Range;
 
 use rumormill_protocol::NodeId;
+use smart_default::SmartDefault;
 
 use crate::util::extend_to;
 
@@ -13,19 +14,13 @@ const DIRECT_FROM_ONE_IN: usize = 8;
 ///
 /// While few writers have a value, they are kept in a sorted list. Searching a long list takes several cache
 /// misses and inserting moves half of it, so a crowded list turns into an array indexed by writer.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, SmartDefault)]
 pub(super) struct WriterTable<T> {
     /// The values of writers `0..direct`, followed by those of `listed`.
     slots: Vec<Option<T>>,
     direct: usize,
     /// The remaining writers that have a value, sorted.
     listed: Vec<NodeId>,
-}
-
-impl<T> Default for WriterTable<T> {
-    fn default() -> Self {
-        Self { slots: Vec::new(), direct: 0, listed: Vec::new() }
-    }
 }
 
 impl<T: Clone> WriterTable<T> {

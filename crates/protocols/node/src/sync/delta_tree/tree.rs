@@ -150,7 +150,7 @@ impl Tree {
         if latest.is_none_or(|latest| theirs.replaces(&latest)) {
             self.next = Some(NextWave {
                 wave: theirs,
-                distances: PeerMap::new(),
+                distances: PeerMap::default(),
                 offered_by: None,
                 due_at: now + offer_timeout,
             });
