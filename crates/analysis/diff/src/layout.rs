@@ -225,7 +225,7 @@ impl Conclusion {
             Self::TooFewRuns => "Undecided: too few runs to tell a change from noise",
             Self::Bounded => "Undecided: the bandwidth is only a lower bound",
             Self::Marked => "Undecided: values marked with ! depend on the machine",
-            Self::NotComparable => "Not comparable: the cluster, network, workload or sweep differs",
+            Self::NotComparable => "Not comparable: the backend, cluster, network, workload or sweep differs",
         };
         text.to_owned()
     }

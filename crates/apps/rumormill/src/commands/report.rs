@@ -187,7 +187,7 @@ fn plot(report: &Report, file: &Path, args: &ReportArgs) -> Result<(), Error> {
             Error::input("`--chart` doesn't support large sweeps")
                 .hint("pass a single run's directory, or use `--metric`")
         }
-        Some(_) => Error::input("that histogram has no samples")
+        Some(_) => Error::input("that histogram has no samples, or wasn't saved")
             .hint("convergence needs writes, and detection needs a crash"),
         None if args.x.is_some() => Error::input("`--x` and `--y` need two valid rows with both metrics")
             .hint("plot a comparison or a sweep"),

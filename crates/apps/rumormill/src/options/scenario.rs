@@ -60,9 +60,9 @@ pub(crate) struct ScenarioOptions {
         value_parser = time
     )]
     pub(crate) duration: Option<Duration>,
-    /// Cluster-wide writes per second, such as 10 or 1,10,100
+    /// Cluster-wide writes per second, such as 10 or 1/min/node
     ///
-    /// For a per-writer rate, use a value such as 0.1/node or 1/min/node. Sets `workload.writes_per_second`.
+    /// Rates that end in /node are per writer, and 1,10,100 is a sweep. Sets `workload.writes_per_second`.
     #[arg(long, value_name = "N", allow_negative_numbers = true)]
     pub(crate) rate: Option<String>,
     /// Time between gossip rounds, such as 250ms,1s [default: 1s]

@@ -172,3 +172,13 @@ fn all_metrics_show_a_node_that_sends_much_more_than_the_others() {
         "{variant}"
     );
 }
+
+#[test]
+fn a_comparison_with_faults_keeps_the_tail_latency() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let restart = "fault = [{ at = '1s', kind = 'restart', nodes = 2, for = '10s' }]";
+    let text = simulate(dir.path(), restart, "--nodes 10 --rate 5 --duration 15s --sync delta,delta-tree");
+
+    assert!(text.contains("Only in the report"), "the table must be too wide: {text}");
+    assert!(text.contains("relative p50 p99"), "{text}");
+}

@@ -6,6 +6,7 @@ use rumormill_protocol::NodeId;
 use rumormill_results::{
     Details, Problem,
     Severity::Warning,
+    format::pluralize,
     metric, problem_if,
     units::{count, duration_us},
 };
@@ -73,8 +74,8 @@ pub(super) fn conflicting_decisions(facts: &Facts<'_>) -> Option<Problem> {
         slots > 0,
         Warning,
         "conflicting-decisions",
-        "Nodes decided conflicting values for {} slots. {}",
-        count(slots),
+        "Nodes decided conflicting values for {}. {}",
+        pluralize(slots, "slot", "slots"),
         causes_of_split(facts, |fault| !fault.kind.affects_clocks())
     )
 }

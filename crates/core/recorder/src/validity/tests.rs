@@ -531,16 +531,16 @@ fn each_quality_problem_causes_one_warning() {
     ];
     expect![[r#"
         [valid link-drops]
-        1 packet was dropped because they exceeded network.rate or group.uplink_rate.
-          Raise the link rates or reduce the traffic.
+        1 packet was dropped because the traffic exceeded network.rate or group.uplink_rate.
+          Raise the link rates or send less.
         [valid link-drops]
-        1 packet was dropped because they exceeded network.downlink_rate or group.downlink_rate.
-          Raise the link rates or reduce the traffic.
+        1 packet was dropped because the traffic exceeded network.downlink_rate or group.downlink_rate.
+          Raise the link rates or send less.
         [valid kernel-drops]
         The kernel failed to send 1 packet because of a full send buffer or a firewall.
           Raise net.core.rmem_max and net.core.wmem_max, and check the firewall.
         [valid send-queue-overflow]
-        1 connections were closed because their send queues overflowed.
+        Overflowing send queues closed 1 connection.
           Reduce the state size or sync less often.
         [valid no-leader]
         There was no leader during the measured phase, because an election needs a majority and only 0 of 100 members were up.
@@ -549,7 +549,7 @@ fn each_quality_problem_causes_one_warning() {
           No fault in the scenario explains this.
           Please report it with the scenario and seed.
         [valid conflicting-decisions]
-        Nodes decided conflicting values for 1 slots.
+        Nodes decided conflicting values for 1 slot.
           No fault in the scenario explains this.
           Please report it with the scenario and seed.
         [valid not-converged]
@@ -590,9 +590,9 @@ fn overflow_hint_depends_on_faults() {
         })
     };
     expect![[r#"
-        8 connections were closed because their send queues overflowed.
+        Overflowing send queues closed 8 connections.
           Reduce the state size or sync less often.
-        8 connections were closed because their send queues overflowed.
+        Overflowing send queues closed 8 connections.
           This is expected when faults pause, block or partition the receivers.
     "#]]
     .assert_eq(&texts(&[false, true].map(overflow)));

@@ -81,7 +81,7 @@ fn link_drops(packets: u64, limits: &str) -> Option<Problem> {
         packets > 0,
         Warning,
         "link-drops",
-        "{} dropped because they exceeded {limits}. Raise the link rates or reduce the traffic.",
+        "{} dropped because the traffic exceeded {limits}. Raise the link rates or send less.",
         pluralize(packets, "packet was", "packets were")
     )
 }
@@ -136,8 +136,8 @@ pub(super) fn send_queue_overflow(facts: &Facts<'_>) -> Option<Problem> {
         connections > 0,
         Warning,
         "send-queue-overflow",
-        "{} connections were closed because their send queues overflowed. {hint}",
-        count(connections)
+        "Overflowing send queues closed {}. {hint}",
+        pluralize(connections, "connection", "connections")
     )
 }
 

@@ -33,8 +33,9 @@ pub(super) fn slide(layout: &Layout, title: &str, drawings: &[Drawing<'_>]) -> O
         return None;
     }
 
-    let mut conditions: Vec<_> =
-        layout.conditions.iter().map(|fact| format!("{}: {}", fact.label, fact.text)).collect();
+    // The note about the backend is advice for the command line.
+    let facts = layout.conditions.iter().filter(|fact| fact.label != "backend");
+    let mut conditions: Vec<_> = facts.map(|fact| format!("{}: {}", fact.label, fact.text)).collect();
     if !layout.warnings.is_empty() {
         let codes = distinct(layout.warnings.iter().map(|warning| warning.code.as_str()));
         conditions.push(format!("warnings: {}", codes.join(", ")));

@@ -1,8 +1,8 @@
 //! The lines that say what was checked, and how it went.
 
 use rumormill_results::{
-    Metric, NotChecked, Row, Summary, SummaryKind, ThresholdResult, format::distinct, metric, text::list,
-    units,
+    Check, Metric, NotChecked, Row, Statistic, Summary, SummaryKind, Threshold, ThresholdResult,
+    format::distinct, metric, text::list, units,
 };
 
 use super::{
@@ -70,10 +70,14 @@ pub(super) fn errors(rows: &[&Row], metrics: &[Metric]) -> String {
 
 /// A threshold with its value, or the number of rows that fail it. Tables mark which ones.
 pub(super) fn threshold(result: &ThresholdResult) -> Notice {
+    let is_in_bits = result.threshold.trim_end_matches("/s").ends_with("bit");
     let rows = result.checks.len();
     let failed: Vec<_> = result.checks.iter().filter(|check| !check.passed).collect();
     let mut outcome = match (&result.checks[..], &failed[..]) {
         ([only], [_]) if result.threshold.ends_with("regress") => format!(", but is now {only}"),
+        ([only @ Check { value: Some(rate), .. }], _) if is_in_bits => {
+            format!(": {only} ({})", units::bits_per_second(*rate))
+        }
         ([only], _) => format!(": {only}"),
         (_, []) => " passes in every row".to_owned(),
         _ => format!(" fails in {} of {rows} rows", failed.len()),
@@ -88,6 +92,12 @@ pub(super) fn threshold(result: &ThresholdResult) -> Notice {
     notes.extend(samples.map(|count| format!("as few as {} samples", units::count(count))));
     if rows > 1 && !notes.is_empty() {
         outcome += &format!(" ({})", notes.join("; "));
+    }
+
+    let statistic =
+        Threshold::parse(&result.threshold, true).ok().and_then(|parsed| parsed.metric().statistic);
+    if statistic == Some(Statistic::P50) && !result.threshold.contains("-p50") {
+        outcome += " (median)";
     }
     Notice::new(Tone::from_passed(result.passed), result.threshold.clone() + &outcome)
 }

@@ -55,10 +55,15 @@ pub(crate) fn table(summary: &Summary, rows: &[&Row], metrics: &[Metric]) -> Tab
     let mut table = Table::with_variants(summary, &variants);
 
     let main = main_metric(summary);
+    let has_faults = summary.conditions().iter().any(|cluster| !cluster.faults.is_empty());
     for &metric in metrics {
         let priority = match metric {
             _ if metric == main => Priority::Required,
             _ if with_threshold(summary).contains(&metric) => Priority::Threshold,
+            // Faults delay only a few writes, so the median hides them.
+            CONVERGENCE_P99 if has_faults && matches!(main, metric::BANDWIDTH | metric::DETECTION) => {
+                Priority::High
+            }
             CONVERGENCE_P99 | metric::DETECTION | metric::SUPERSEDED => Priority::Low,
             _ => Priority::High,
         };

@@ -51,6 +51,7 @@ pub(super) fn describe(summary: &Summary) -> String {
     let subject = match summary.status {
         Status::Invalid => "Invalid result for",
         Status::Stopped => "Stopped early: partial result for",
+        Status::Fail if summary.kind == SummaryKind::Diff => "Regression or failed threshold between",
         _ if matches!(summary.kind, SummaryKind::Load(_)) => "Load test of",
         _ if summary.is_sweep() => "Sweep of",
         _ => "Comparison of",

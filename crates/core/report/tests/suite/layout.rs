@@ -188,3 +188,13 @@ fn differences_between_backends_are_shown_with_their_tolerances() {
     }
     assert!(table(run("local", 2_000.0).problem(saturated())).contains("+1.00% !"));
 }
+
+#[test]
+fn a_threshold_names_its_implied_statistic_and_answers_in_its_unit() {
+    let runs = [run("delta", 1_000.0).writes(&[(100, 2_000_000)])];
+    let text = |threshold| render(&evaluate(&runs, threshold), Detail::Summary);
+
+    assert!(text("convergence <= 6s").contains("convergence <= 6s: 2.00 s (median)\n"));
+    assert!(text("convergence-p50 <= 6s").contains("convergence-p50 <= 6s: 2.00 s\n"));
+    assert!(text("bandwidth <= 5kbit/s").contains("5kbit/s: 1.00 kB/s (8.00 kbit/s)\n"));
+}
