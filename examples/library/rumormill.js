@@ -101,7 +101,7 @@ class Node {
 
 /**
  * Runs nodes of this class until rumormill ends. Declarations describe the library, such as "keeps state", "settings mode interval" or
- * "lacks suspected". docs/guide/library.md lists them all.
+ * "lacks suspected". docs/reference/line-protocol.md lists them all.
  */
 async function run(Class, ...declarations) {
   declarations.forEach((line) => stdout.write(`${line}\n`));

@@ -230,7 +230,7 @@ func newCluster(start func(*Node) Member, purpose func([]byte, bool) string) *cl
 	return c
 }
 
-// serve handles rumormill's line protocol (see docs/guide/library.md). The clock is frozen while it reads.
+// serve handles rumormill's line protocol (see docs/reference/line-protocol.md). The clock is frozen while it reads.
 func (c *cluster) serve(input io.Reader, output io.Writer) {
 	begin, lines := time.Now(), bufio.NewReaderSize(input, 1<<16)
 	for inputs := 0; ; {

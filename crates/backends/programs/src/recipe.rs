@@ -39,7 +39,7 @@ const BUILT_IN: [(&str, &str); 7] = [
     ("chitchat", include_str!("../recipes/chitchat.toml")),
 ];
 
-/// Describes how a program runs as a node. `docs/guide/programs.md` explains the format.
+/// Describes how a program runs as a node. `docs/reference/recipes.md` explains the format.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Recipe {

@@ -2,7 +2,7 @@
 //!
 //! A single child process hosts every node of a cluster. It opens no sockets and reads no clock,
 //! because rumormill supplies the network, time and faults through a line-based protocol on stdin and
-//! stdout (see `docs/guide/library.md`). Each step runs the library until the simulator's next event,
+//! stdout (see `docs/reference/line-protocol.md`). Each step runs the library until the simulator's next event,
 //! or until a node produces output.
 
 mod child;

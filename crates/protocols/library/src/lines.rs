@@ -1,4 +1,4 @@
-//! Parser for the lines that a third-party gossip library prints (see `docs/guide/library.md`).
+//! Parser for the lines that a third-party gossip library prints (see `docs/reference/line-protocol.md`).
 
 use std::{str::SplitAsciiWhitespace, sync::Arc};
 
@@ -146,7 +146,8 @@ fn node(words: &mut SplitAsciiWhitespace<'_>, nodes: usize) -> Option<NodeId> {
 fn send(to: NodeId, transport: LineTransport, words: &mut SplitAsciiWhitespace<'_>) -> Option<NodeOutput> {
     let name = words.next()?;
     let category = MessageCategory::ALL
-        .into_iter()
+        .iter()
+        .copied()
         .find(|category| category.name() == name)
         .unwrap_or(MessageCategory::Other);
     let bytes = BASE64_STANDARD.decode(words.next().unwrap_or_default()).ok()?.into();

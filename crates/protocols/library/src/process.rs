@@ -274,7 +274,7 @@ impl LibraryProcess {
         let error = Error::failed(message);
         self.failure.get_or_insert(match kind {
             RuntimeFailureKind::Unusable => {
-                error.hint("see docs/guide/library.md for the line protocol, and send logs to stderr")
+                error.hint("see docs/reference/line-protocol.md, and send logs to stderr")
             }
             kind => error.with_kind(ErrorKind::Library(RuntimeFailure { kind, at: self.now })),
         });

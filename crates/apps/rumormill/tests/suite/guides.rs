@@ -124,7 +124,7 @@ fn shorten_real_run(line: &str) -> String {
         return line.to_owned();
     }
     let shorter = if line.contains("--nodes") { "$0 --duration 6s" } else { "$0 --duration 6s --nodes 20" };
-    let line = regex(r" --duration \S+").replace_all(line, "");
+    let line = regex(r" (-d|--duration) \S+").replace_all(line, "");
     regex("rumormill (run|compare|load)").replace_all(&line, shorter).into_owned()
 }
 

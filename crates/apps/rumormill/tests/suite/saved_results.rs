@@ -15,9 +15,6 @@ use crate::support::{REPOSITORY, count, items, number, raw_command, read_json, s
 
 const MAX_NODES: u64 = 1_000;
 
-/// The result and variant of each row that `bench-results/README.md` lists as waiting for a long measurement.
-const OUTDATED: [(&str, &str); 1] = [("sizes", "delta-tree")];
-
 #[test]
 #[ignore = "slow: simulates up to 1,000 nodes"]
 fn the_smallest_cluster_of_each_simulated_variant_repeats() {
@@ -29,13 +26,6 @@ fn the_smallest_cluster_of_each_simulated_variant_repeats() {
         let has_strategies = scenario.remove("matrix").is_some_and(|axes| axes.get("node.sync").is_some());
 
         for row in smallest_rows(&saved) {
-            if OUTDATED
-                .iter()
-                .any(|(result, variant)| directory.ends_with(result) && row["variant"] == *variant)
-            {
-                continue;
-            }
-
             let is_in_row = |run: &&Value| run["variant"] == row["variant"] && run["point"] == row["point"];
             let run = items(&saved["runs"]).iter().find(is_in_row).expect("a run");
 

@@ -273,11 +273,11 @@ fn a_misbehaving_library_fails_the_run() {
     expect![[r#"
         Crash(None): library `COMMAND` exited unexpectedly; stderr: no such module
         Failed: library `COMMAND` printed an invalid line: `hello`
-        hint: see docs/guide/library.md for the line protocol, and send logs to stderr
+        hint: see docs/reference/line-protocol.md, and send logs to stderr
         Failed: library `COMMAND` reported time 5000000000000, outside the range 0 to 100000
-        hint: see docs/guide/library.md for the line protocol, and send logs to stderr
+        hint: see docs/reference/line-protocol.md, and send logs to stderr
         Failed: library `COMMAND` printed an invalid line: `dead 0 7`
-        hint: see docs/guide/library.md for the line protocol, and send logs to stderr
+        hint: see docs/reference/line-protocol.md, and send logs to stderr
         Hang: library `COMMAND` is stuck: it responded 10301 times without advancing past time 0
         Hang: library `COMMAND` is stuck: it responded 10301 times without advancing past time 0"#]]
     .assert_eq(&failures.join("\n"));
