@@ -70,7 +70,7 @@ pub(super) fn errors(rows: &[&Row], metrics: &[Metric]) -> String {
 
 /// A threshold with its value, or the number of rows that fail it. Tables mark which ones.
 pub(super) fn threshold(result: &ThresholdResult) -> Notice {
-    let is_in_bits = result.threshold.trim_end_matches("/s").ends_with("bit");
+    let is_in_bits = result.threshold.to_lowercase().trim_end_matches("/s").ends_with("bit");
     let rows = result.checks.len();
     let failed: Vec<_> = result.checks.iter().filter(|check| !check.passed).collect();
     let mut outcome = match (&result.checks[..], &failed[..]) {

@@ -6,7 +6,7 @@ use rumormill_results::{
 
 use super::{
     Cell, Priority, Table, Tone,
-    featured::{CONVERGENCE_P99, cell, featured, heading, main_metric, with_threshold},
+    featured::{CONVERGENCE_P99, ERRORS, cell, featured, heading, main_metric, with_threshold},
     with_warning_markers,
 };
 
@@ -56,14 +56,15 @@ pub(crate) fn table(summary: &Summary, rows: &[&Row], metrics: &[Metric]) -> Tab
 
     let main = main_metric(summary);
     let has_faults = summary.conditions().iter().any(|cluster| !cluster.faults.is_empty());
+    let has_errors = ERRORS.iter().any(|(error, _)| metrics.contains(error));
+    // Faults delay only a few writes, so the median hides them. Errors need the space even more.
+    let needs_tail = has_faults && !has_errors && matches!(main, metric::BANDWIDTH | metric::DETECTION);
+
     for &metric in metrics {
         let priority = match metric {
             _ if metric == main => Priority::Required,
             _ if with_threshold(summary).contains(&metric) => Priority::Threshold,
-            // Faults delay only a few writes, so the median hides them.
-            CONVERGENCE_P99 if has_faults && matches!(main, metric::BANDWIDTH | metric::DETECTION) => {
-                Priority::High
-            }
+            CONVERGENCE_P99 if needs_tail => Priority::High,
             CONVERGENCE_P99 | metric::DETECTION | metric::SUPERSEDED => Priority::Low,
             _ => Priority::High,
         };

@@ -51,7 +51,9 @@ pub(super) fn describe(summary: &Summary) -> String {
     let subject = match summary.status {
         Status::Invalid => "Invalid result for",
         Status::Stopped => "Stopped early: partial result for",
-        Status::Fail if summary.kind == SummaryKind::Diff => "Regression or failed threshold between",
+        Status::Fail if summary.kind == SummaryKind::Diff => {
+            "Regression or failed threshold in a comparison of"
+        }
         _ if matches!(summary.kind, SummaryKind::Load(_)) => "Load test of",
         _ if summary.is_sweep() => "Sweep of",
         _ => "Comparison of",
