@@ -1,7 +1,6 @@
 #!/usr/bin/env python3
 """Plants mistakes in a copy of the foca entry, and expects `benches/league/run check` to find each one.
 
-It also measures a small load test, because the real ones are too slow for CI.
 RUMORMILL names the program [target/release/rumormill].
 """
 
@@ -16,17 +15,12 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 PROGRAM = ROOT / os.environ.get("RUMORMILL", "target/release/rumormill")
 ENTRY = "entries/foca/entry.toml"
 RESULTS = "entries/foca/results/crash.jsonl"
-LOAD_TEST = pathlib.Path("scenarios", "sustained.toml")
 
 # An edit is (file, old string, new string), where `None` deletes the file.
 OTHER_HASH = (RESULTS, '"event_hash": "', '"event_hash": "0')
 OTHER_METRIC = (RESULTS, '"bandwidth-mean": ', '"bandwidth-mean": 1')
 INEXACT = (ENTRY, "notes =", "repeats_exactly = false\nnotes =")
 NO_RESULTS = (RESULTS, "", None)
-SMALL_LOAD_TEST = [
-    (LOAD_TEST, "[cluster]", "[cluster]\nnodes = 4"),
-    (LOAD_TEST, "2mbit", "200kbit"),
-]
 # The edits, the exit code, and a part of the message.
 CASES = [
     ([OTHER_HASH], 1, "event_hash"),
@@ -71,7 +65,4 @@ for edits, code, message in CASES:
     if done.returncode != code or message not in (done.stderr if code else done.stdout):
         sys.exit(f"{edits}: expected exit code {code} and {message!r}, got {done.returncode}:\n{done.stderr}")
 
-done = run_in_copy(SMALL_LOAD_TEST, "tables", "rumormill", "--scenario=sustained")
-if done.returncode != 0:
-    sys.exit(f"cannot measure a load test:\n{done.stdout}{done.stderr}")
 print(f"check-league: {len(CASES)} cases passed")

@@ -30,6 +30,12 @@ PLOTS = {
         name: (name, "bandwidth-mean", "convergence-p50", f"Convergence latency vs. bandwidth: {name}")
         for name in scenarios.WORKLOADS
     },
+    "restarts": (
+        "restarts",
+        "bandwidth-mean",
+        "convergence-p99",
+        "p99 convergence latency vs. bandwidth during a rolling restart",
+    ),
 }
 # A setting has a hollow mark unless these metrics are 0.
 MUST_BE_ZERO = ["undelivered", "undetected"]
@@ -124,6 +130,11 @@ def conditions(resolved, loss):
     if isinstance(workload["writers"], int):
         writes["writers"] = workload["writers"]
 
+    faults = collections.Counter()
+    for fault in resolved.get("fault", []):
+        nodes = fault["nodes"]
+        faults[fault["kind"]] += nodes if isinstance(nodes, int) else len(nodes)
+
     return {
         "kind": "cluster",
         "backend": "sim",
@@ -137,9 +148,7 @@ def conditions(resolved, loss):
         },
         "workload": writes if workload["writes_per_second"] else {},
         "measured_seconds": quantity(resolved["phases"]["measure"]),
-        "faults": collections.Counter(
-            fault["kind"] for fault in resolved.get("fault", []) for _node in fault["nodes"]
-        ),
+        "faults": faults,
     }
 
 

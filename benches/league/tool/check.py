@@ -59,8 +59,7 @@ def large_differences(saved, runs):
         yield "the seeds or the verdicts differ"
 
     for loss in sorted({run.loss for run in runs}):
-        # A load test's other metrics depend on how close it ran to the breaking point.
-        for name in ["sustained"] if "sustained" in runs[0].metrics else runs[0].metrics:
+        for name in runs[0].metrics:
             old, new = (
                 [run.metrics.get(name, 0) for run in side if run.loss == loss] for side in (saved, runs)
             )

@@ -66,10 +66,7 @@ class Point:
         """The rumormill options that determine the result."""
         entry = self.entry
         nodes = f"--library={entry.command}" if entry.command else f"--protocol={entry.protocol}"
-        if self.scenario == scenarios.LOAD_TEST:
-            options = ["--on=sim", *(f"--threshold={text}" for text in scenarios.LOAD_THRESHOLDS), nodes]
-        else:
-            options = ["--on=sim", f"--repetitions={scenarios.SEEDS}", nodes]
+        options = ["--on=sim", f"--repetitions={scenarios.SEEDS}", nodes]
         if entry.fidelity:
             options.append(f"--set=fidelity={entry.fidelity}")
         return options + [

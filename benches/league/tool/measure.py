@@ -1,4 +1,4 @@
-"""Measures points with `rumormill run` and `rumormill load`, one on each core."""
+"""Measures points with `rumormill run`, one on each core."""
 
 import concurrent.futures
 import json
@@ -9,7 +9,7 @@ import tempfile
 import time
 
 from . import programs, results, scenarios
-from .common import LeagueError, short_hash
+from .common import LeagueError
 
 # Exit codes with a result: done, a threshold failed, and a run is invalid.
 WITH_RESULT = (0, 1, 3)
@@ -81,11 +81,6 @@ def build(entry):
 
 
 def measure(point, toolchain):
-    command, read = (
-        (["load"], read_load_test)
-        if point.scenario == scenarios.LOAD_TEST
-        else (["run", "--jobs=1"], read_runs)
-    )
     origin = {
         "setting": point.setting,
         "version": point.entry.version,
@@ -95,9 +90,9 @@ def measure(point, toolchain):
 
     with tempfile.TemporaryDirectory() as home:
         out = pathlib.Path(home, "result")
-        arguments = [*command, scenarios.file(point.scenario), *point.options(), "--quiet", "--out", out]
+        arguments = ["run", scenarios.file(point.scenario), *point.options(), "--jobs=1", "-q", "--out", out]
         programs.output(point, [programs.rumormill(), *arguments], point.entry.folder, WITH_RESULT)
-        return [results.Run(**origin, **fields) for fields in read(point, out)]
+        return [results.Run(**origin, **fields) for fields in read_runs(point, out)]
 
 
 def read_runs(point, directory):
@@ -136,25 +131,3 @@ def to_saved_unit(name, value):
     if unit == "us":
         return round(value * 1e6)
     return round(value, 4) if unit else round(value)
-
-
-def read_load_test(point, directory):
-    summary = json.loads((directory / "summary.json").read_text())
-    [test] = summary["load"]
-
-    metrics = {"sustained": test["sustained"]}
-    if test["sustained"] > 0:
-        step = summary["rows"][test["row"]]["metrics"]
-        step = {"superseded": 0} | step | metrics
-        metrics = {name: to_saved_unit(name, step[name]) for name in scenarios.ALL[point.scenario]}
-
-    yield {
-        "loss": 0.0,
-        "seed": summary["runs"][0]["seed"],
-        "commit": summary["machine"]["commit"],
-        "event_hash": short_hash([run["event_hash"] for run in summary["runs"]]),
-        "verdict": test["limited_by"],
-        "warnings": [] if test["confirmed"] else ["unconfirmed"],
-        "metrics": metrics,
-        "bounds": [],
-    }

@@ -92,7 +92,7 @@ def league_page(entries):
         for entry in entries
     ]
     parts["entries"] = tables.table(
-        ["entry", "version", "transport", "tuned by", "checked by", "fixed settings"], rows, "---"
+        ["entry", "version", "transport", "tuned by", "checked by", "base settings"], rows, "---"
     )
     return string.Template((LEAGUE / "page.template").read_text()).substitute(parts)
 
@@ -104,7 +104,7 @@ def entry_page(entry):
         f"[The league]({os.path.relpath(PAGE, entry_file(entry).parent)}) describes the scenarios.",
         entry.link and f"Source: <{entry.link}>",
         "\n".join(f"- {plain(note)}" for note in entry.notes),
-        entry.node and f"Every configuration includes {settings(entry.node)}.",
+        entry.node and f"Every configuration starts from {settings(entry.node)}.",
         tables.table(
             ["configuration", "settings"],
             [[name, settings(keys)] for name, keys in entry.grid.items()],

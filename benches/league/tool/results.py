@@ -19,9 +19,7 @@ class Run:
     commit: str
     toolchain: str
     scenario_hash: str
-    # A load test has the hash of its steps here.
     event_hash: str
-    # A load test has its bottleneck here.
     verdict: str
     warnings: list
     # Numbers by name, in the units of scenarios.METRICS.
@@ -64,8 +62,8 @@ def read(point):
 def is_current(point):
     """Whether a point has all its runs, from the current version and scenario."""
     runs = read(point)
-    seeds = 1 if point.scenario == scenarios.LOAD_TEST else scenarios.SEEDS
-    is_complete = sorted(run.loss for run in runs) == sorted(scenarios.losses(point.scenario) * seeds)
+    losses = scenarios.losses(point.scenario) * scenarios.SEEDS
+    is_complete = sorted(run.loss for run in runs) == sorted(losses)
     return is_complete and {(run.version, run.scenario_hash) for run in runs} == {
         (point.entry.version, point.scenario_hash())
     }

@@ -5,14 +5,11 @@ import tomllib
 from .common import LEAGUE, LeagueError
 
 SEEDS = 3
-LOAD_TEST = "sustained"
-# The p99 already limits undelivered writes to 1%. Without the second threshold, one would fail a step.
-LOAD_THRESHOLDS = ["convergence-p99 <= 5s", "undelivered <= 1000000"]
 
 # The unit in which each metric is saved, by its name in `rumormill keys metrics`.
 METRICS = {
-    "sustained": "writes/s",
     "bandwidth-mean": "B/s",
+    "bandwidth-node-max": "B/s",
     "bandwidth-cross-zone": "B/s",
     "convergence-p50": "us",
     "convergence-p99": "us",
@@ -26,22 +23,25 @@ METRICS = {
     "false-positives-multi-observer": "",
 }
 
-WORKLOADS = ["services", "config", "blocks"]
+# Only for scenarios of at least 30 s. In a shorter one, the busiest node is mostly the unluckiest.
+BUSIEST = "bandwidth-node-max"
+
+WORKLOADS = ["services", "blocks"]
 # These scenarios run with each setting of a grid.
 CHARTS = {
-    "crash": ["bandwidth-mean", "detection-p50", "undetected", "false-positives"],
+    "crash": ["bandwidth-mean", BUSIEST, "detection-p50", "undetected", "false-positives"],
     "pauses": ["detection-p50", "false-positives", "false-positives-multi-observer"],
     **dict.fromkeys(
         WORKLOADS,
         ["bandwidth-mean", "convergence-p50", "delivery-p99", "undelivered", "superseded", "false-positives"],
     ),
+    "restarts": ["bandwidth-mean", BUSIEST, "convergence-p50", "convergence-p99", "undelivered"],
 }
 # These run with the default settings.
 TABLES = {
-    LOAD_TEST: ["sustained", "convergence-p99", "bandwidth-mean", "superseded"],
-    "mass-crash": ["detection-p50", "detection-per-observer-p99", "undetected", "false-positives"],
-    "zones": ["bandwidth-cross-zone", "convergence-p50", "undelivered"],
-    "thousand": ["bandwidth-mean", "detection-p50"],
+    "mass-crash": [BUSIEST, "detection-p50", "detection-per-observer-p99", "undetected", "false-positives"],
+    "zones": ["bandwidth-cross-zone", BUSIEST, "convergence-p50", "undelivered"],
+    "thousand": ["bandwidth-mean", BUSIEST, "detection-p50"],
 }
 ALL = CHARTS | TABLES
 

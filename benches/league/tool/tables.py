@@ -10,7 +10,6 @@ MULTIPLES = {
     "B/s": [(1, "B/s"), (1e3, "kB/s"), (1e6, "MB/s")],
     "us": [(1e3, "ms"), (1e6, "s")],
     "%": [(0.01, "%")],
-    "writes/s": [(1, "writes/s")],
     "": [(1, "")],
 }
 
@@ -52,17 +51,6 @@ def of_points(scenario, heading, named_points):
     """A table with one row per (name, point) pair and loss rate."""
     metrics = scenarios.ALL[scenario]
     rows = []
-    if scenario == scenarios.LOAD_TEST:
-        for name, point in named_points:
-            [run] = results.read(point)
-            figures = [figure([run], metric) for metric in metrics]
-            if not run.metrics.get("sustained"):
-                figures[0] = "none"
-            elif run.warnings:
-                figures[0] += ", not confirmed"
-            rows.append([name, *figures, plain(run.verdict)])
-        return table([heading, *metrics, "bottleneck"], rows)
-
     for loss in scenarios.losses(scenario):
         for name, point in named_points:
             runs = [run for run in results.read(point) if run.loss == loss]
