@@ -49,16 +49,20 @@ def steps():
     return table(["B/s sent per node", "Values", "Versions", "Overhead", "Total"], rows)
 
 
-def zstd_savings():
-    sent = {
-        (row["variant"], row["point"]["node.compression"]): parts(row) for row in summary_rows("compression")
-    }
+def zstd_savings(part, *variants):
+    """What zstd saves on the "values" or the "versions" of these strategies, by cluster size."""
+    sent = {}
+    for row in summary_rows("compression"):
+        key = row["variant"], row["conditions"]["nodes"]
+        sent.setdefault(key, {})[row["point"]["node.compression"]] = parts(row)[list(COLORS).index(part)]
+
     rows = [
-        versus(f"`{variant}` {name}", bandwidth, sent[variant, "none"][index], sent[variant, "zstd"][index])
-        for variant in ("full", "digest", "delta")
-        for index, name in enumerate(["values"] if variant == "full" else ["values", "versions"])
+        versus(f"`{variant}`, {nodes:,} nodes", bandwidth, pair["none"], pair["zstd"])
+        for variant in variants
+        for (name, nodes), pair in sent.items()
+        if name == variant
     ]
-    return table(["1,000 nodes", "Uncompressed", "With zstd", "Difference"], rows)
+    return table([f"{part.capitalize()} sent per node", "Uncompressed", "With zstd", "Difference"], rows)
 
 
 def patches_with_deletes():

@@ -13,15 +13,17 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 # Name, minutes, description. The name is that of a function, and of a directory in bench-results/.
 RESULTS="
-compare 1 the default comparison, its screenshot and its recording (needs chromium, fonts-inter and pyte)
+compare 1 the default comparison and its recording (needs pyte)
 partition 1 examples/partition.toml and the screenshot of its report (needs chromium and fonts-inter)
-compare-10000 3 the default comparison with 10,000 nodes
-sizes 23 the sync strategies from 10 to 10,000 nodes, at a fixed rate per cluster and per node
+compare-10000 20 the README's comparison at 10,000 nodes, and its picture (needs chromium and fonts-inter)
+classic 5 10,000 nodes that send their full state to one or three peers per second
+failures 2 the sync strategies in a calm cluster, with crashes, in a rolling restart and under churn
+sizes 3 the sync strategies from 10 to 1,000 nodes, at a fixed rate per cluster and per node
 rates 2 the sync strategies by write rate and state size
 regions 1 the sync strategies across six AWS regions
-compression 1 full state and digests with and without zstd
+compression 6 full state and digests with and without zstd, from 100 to 10,000 nodes
 optimizations 1 what zstd, digests, deltas, the dictionary and patches each save
-strategies 10 version vectors, hash trees and IBLTs by cluster size, by write rate and after an outage
+strategies 10 version vectors, hash trees and IBLTs by cluster size and by write rate
 node-cost 3 bandwidth, CPU and memory of 20 standalone nodes (needs network namespaces)
 intervals 1 the periodic strategies by sync interval
 detection 2 detection latency and false positives vs. loss, 1,000 nodes
@@ -30,6 +32,7 @@ papers 6 the published experiments in examples/papers (needs the iroh feature)
 backends 3 the same scenario in virtual time and on real nodes
 real-10000 6 10,000 real nodes with delta sync (needs 10,100 open files)
 real-10000-per-node 4 the same for 10 s, with one write per node per minute (needs 5 GB of memory)
+sim-10000 4 the default comparison with 10,000 simulated nodes
 sim-100000 8 100,000 simulated nodes with delta and delta-tree (needs 5 GB of memory)
 hosts-10000 3 10,000 idle nodes on four test hosts vs. the simulation (needs root and sshd)
 hosts-writes 2 the default workload and crashes on four test hosts vs. the simulation (needs root and sshd)
@@ -84,7 +87,6 @@ compare() {
     (cd "$scratch" && "$recorder" "$RUMORMILL" compare ${quick:+--nodes 10} >recording.svg)
     mv "$scratch/recording.svg" "$images/demo.svg"
     save_from "$scratch"/runs/*-compare summary.json scenario.toml 'histograms/*.hlog'
-    screenshot "$scratch"/runs/*-compare compare.png 812
 }
 
 partition() {
@@ -102,12 +104,30 @@ screenshot() {
 compare_10000() {
     local nodes=10k
     [[ -z $quick ]] || nodes=301
-    run compare --nodes "$nodes"
+    run compare --nodes "$nodes" --rate 1/min/node -d 10s
+    save_report
+    screenshot "$scratch/run" compare.png 632
+}
+
+# Every round sends the same state, so a short run is enough.
+classic() {
+    local nodes=10k
+    [[ -z $quick ]] || nodes=20
+    run run --on sim --nodes "$nodes" --sync full --fanout 1,3 --values random,json -d 5s \
+        --set phases.crash_round=false
     save summary.json scenario.toml
 }
 
+failures() {
+    local home=$directory name
+    for name in calm crash restarts churn; do
+        run compare "$home/$name.toml" ${quick:+--nodes 25 --runs 1}
+        directory=$home/$name save summary.json scenario.toml
+    done
+}
+
 sizes() {
-    local nodes=10,100,1k,10k
+    local nodes=10,100,1k
     [[ -z $quick ]] || nodes=10,20
     run compare --on sim --nodes "$nodes" --rate 10,1/min/node \
         --set phases.crash_round=false
@@ -126,7 +146,7 @@ regions() {
 }
 
 compression() {
-    local nodes=1k
+    local nodes=100,1k,10k
     [[ -z $quick ]] || nodes=20
     run compare --on sim --nodes "$nodes" --sync full,digest,delta --set node.compression=zstd,none \
         --set phases.crash_round=false
@@ -154,8 +174,6 @@ strategies() {
     directory=$home/sizes save summary.json scenario.toml
     run "${common[@]}" --rate 0.1,1,10,100,1k ${quick:+--nodes 10}
     directory=$home/rates save summary.json scenario.toml
-    run "${common[@]}" --preset outage --set network.latency=50ms ${quick:+--nodes 10}
-    directory=$home/outage save summary.json scenario.toml
 }
 
 node_cost() {
@@ -204,12 +222,18 @@ real_10000() {
     local nodes=10k
     [[ -z $quick ]] || nodes=20
     run run --nodes "$nodes" --sync delta "$@"
-    save_all scenario.toml
+    save_report
 }
 
 real_10000_per_node() {
     real_10000 --rate 1/min/node --duration 10s
-    save 'histograms/*.hlog'
+}
+
+sim_10000() {
+    local nodes=10k
+    [[ -z $quick ]] || nodes=20
+    run compare --on sim --nodes "$nodes"
+    save summary.json scenario.toml
 }
 
 sim_100000() {
@@ -354,6 +378,11 @@ save_run() {
 save_all() {
     [[ -n $quick ]] || rm -rf "$directory"/*-r[0-9]*/
     save summary.json '*/result.json' "$@"
+}
+
+# Saves everything that `rumormill report` needs to rebuild the whole HTML report.
+save_report() {
+    save_all scenario.toml 'histograms/*.hlog' '*/histograms.hlog' '*/series.csv'
 }
 
 main "$@"

@@ -38,7 +38,7 @@ def significant(value):
 
 
 def size(count):
-    for factor, unit in ((1e9, "GB"), (1e6, "MB"), (1e3, "kB")):
+    for factor, unit in ((1e15, "PB"), (1e12, "TB"), (1e9, "GB"), (1e6, "MB"), (1e3, "kB")):
         if count >= factor:
             return f"{significant(count / factor)} {unit}"
     return f"{significant(count)} B"
@@ -111,32 +111,93 @@ def ratios():
     return table(["Bandwidth ratio", "State per node", *columns], rows)
 
 
-def size_rows(rate):
-    """The rows of the sweep over cluster sizes at one of its write rates."""
-    return [row for row in summary_rows("sizes") if str(row["point"]["workload.writes_per_second"]) == rate]
+# The largest clusters take so long that each is a result of its own. These are listed with their write rates.
+LARGE_CLUSTERS = {
+    "sim-10000": 10.0,
+    "compare-10000": "1/min/node",
+    "sim-100000/delta": 10.0,
+    "sim-100000/delta-tree": 10.0,
+}
 
 
-def size_ratio(nodes, rate):
-    [full] = [
-        row for row in size_rows(rate) if (row["variant"], row["conditions"]["nodes"]) == ("full", int(nodes))
-    ]
-    return f"{significant(full['relative'])}×"
+def all_sizes():
+    """The summary of the sweep over cluster sizes, extended by the largest clusters."""
+    summary = read_valid("sizes")
+    for result, rate in LARGE_CLUSTERS.items():
+        large = read_valid(result)
+        codes = {warning["code"] for warning in summary["warnings"]}
+        summary["warnings"] += [new for new in large["warnings"] if new["code"] not in codes]
+        for row in large["rows"]:
+            point = {"cluster.nodes": row["conditions"]["nodes"], "workload.writes_per_second": rate}
+            summary["rows"].append(row | {"point": point})
+    return summary
 
 
 def sizes(metric, rate):
     _, show = METRICS[metric]
     cells = {}
-    for row in size_rows(rate):
-        cells.setdefault(row["conditions"]["nodes"], {})[row["variant"]] = show(row["metrics"][metric])
+    for row in all_sizes()["rows"]:
+        if str(row["point"]["workload.writes_per_second"]) == rate:
+            cells.setdefault(row["conditions"]["nodes"], {})[row["variant"]] = show(row["metrics"][metric])
 
     variants = next(iter(cells.values()))
-    rows = [[f"{nodes:,}", *map(values.get, variants)] for nodes, values in cells.items()]
+    rows = [[f"{nodes:,}", *(values.get(name, "–") for name in variants)] for nodes, values in cells.items()]
     return table(["Nodes", *(f"`{variant}`" for variant in variants)], rows)
 
 
-def tree_across_regions():
-    [row] = [row for row in summary_rows("regions") if row["variant"] == "delta-tree"]
-    return duration(row["metrics"]["convergence-p50"])
+def variant_row(result, variant):
+    [row] = [row for row in summary_rows(result) if row["variant"] == variant]
+    return row
+
+
+def figure(result, variant, metric):
+    """One bandwidth or latency, for use in a sentence."""
+    show = bandwidth if metric.startswith("bandwidth") else duration
+    return show(variant_row(result, variant)["metrics"][metric])
+
+
+def ratio(result):
+    return f"{significant(variant_row(result, 'full')['relative'])}×"
+
+
+def classic():
+    """Each node starts k exchanges per second and answers k more, and sends the whole state in each."""
+    by_fanout = {}
+    for row in summary_rows("classic"):
+        sent = by_fanout.setdefault(int(row["point"]["node.fanout"]), {})
+        sent[row["point"]["workload.values"]] = bandwidth(row["metrics"]["bandwidth-mean"])
+
+    nodes, owned = row["conditions"]["nodes"], row["conditions"]["workload"]["state_bytes_per_node"]
+    rows = []
+    for fanout, sent in by_fanout.items():
+        arithmetic = f"2 × {fanout} × {nodes:,} × {owned:,.0f} B = {bandwidth(2 * fanout * nodes * owned)}"
+        rows.append([str(fanout), arithmetic, sent["random"], sent["json"]])
+    return table(["k", "Calculated", "Simulated, random values", "Simulated, JSON with zstd"], rows)
+
+
+def capacity():
+    rows = []
+    for row in summary_rows("compare-10000"):
+        metrics = row["metrics"]
+        megabits = (significant(metrics[name] * 8 / 1e6) for name in ("bandwidth-mean", "bandwidth-p99"))
+        per_day = size(metrics["bandwidth-cluster"] * 86_400)
+        rows.append([f"`{row['variant']}`", *megabits, per_day, duration(metrics["convergence-p99"])])
+    return table(["Strategy", "Mean Mbit/s", "p99 Mbit/s", "Cluster total per day", "p99 convergence"], rows)
+
+
+def failures(scenario):
+    rows = [
+        [
+            f"`{row['variant']}`",
+            *(duration(row["metrics"][f"convergence-{name}"]) for name in ("p50", "p99", "max")),
+            *(bandwidth(row["metrics"][name]) for name in ("bandwidth-mean", "bandwidth-node-max")),
+            f"{significant(row['relative'])}×",
+            f"{row['metrics']['undelivered']:.0f}",
+        ]
+        for row in summary_rows(f"failures/{scenario}")
+    ]
+    head = ["Convergence p50", "p99", "Max", "Mean bandwidth", "Busiest node", "Relative", "Undelivered"]
+    return table(["Strategy", *head], rows)
 
 
 def intervals():
@@ -207,13 +268,14 @@ def backends():
 
 
 def backends_10000():
-    [real] = summary_rows("real-10000")
-    [simulated] = [
-        row
-        for row in size_rows("10.0")
-        if row["variant"] == real["variant"] and row["conditions"]["nodes"] == real["conditions"]["nodes"]
-    ]
-    return table(VERSUS_HEAD, real_versus_simulated(real, simulated))
+    rows = []
+    for real, simulated, rate in (
+        ("real-10000", "sim-10000", "10 writes/s"),
+        ("real-10000-per-node", "compare-10000", "One write per node per minute"),
+    ):
+        rows.append([f"**{rate}**", "", "", ""])
+        rows += real_versus_simulated(variant_row(real, "delta"), variant_row(simulated, "delta"))
+    return table(VERSUS_HEAD, rows)
 
 
 def hosts_writes():
@@ -359,26 +421,11 @@ def criterion():
     return machine + "\n" + table(["Benchmark", "Mean time", "Throughput"], rows)
 
 
-def strategies():
-    round_trips = {"digest": "2", "delta": "2", "merkle": "2½ + ½ per level", "iblt": "2½ + 1 per retry"}
-    rows = [
-        [
-            f"`{row['variant']}`",
-            round_trips[row["variant"]],
-            duration(row["metrics"]["delivery-p50"]),
-            size(row["metrics"]["catch-up-bytes-p50"]),
-            duration(row["metrics"]["catch-up-p50"]),
-        ]
-        for row in summary_rows("strategies/outage")
-    ]
-    return table(["Strategy", "Round trips", "Median delivery", "Catch-up bytes", "Catch-up time"], rows)
-
-
 TABLES = {
     function.__name__.replace("_", "-"): function
     for function in (
-        backends, backends_10000, cassandra, criterion, detection, epidemics, hosts, hosts_writes, intervals,
-        lifeguard, lifeguard_ratio, load, machine_limit, memberlist, memberlist_false_positives, papers,
-        ratios, serf, size_ratio, sizes, strategies, tree_across_regions,
+        backends, backends_10000, capacity, cassandra, classic, criterion, detection, epidemics, failures,
+        figure, hosts, hosts_writes, intervals, lifeguard, lifeguard_ratio, load, machine_limit, memberlist,
+        memberlist_false_positives, papers, ratio, ratios, serf, sizes,
     )
 }  # fmt: skip

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Regenerates the tables, sample output and plot that the documentation takes from bench-results/.
+"""Regenerates the tables, sample output, plots and reports that the book takes from bench-results/.
 
     scripts/update-docs.py           rewrites them
     scripts/update-docs.py --check   exits with code 1 if any of them is out of date
@@ -9,6 +9,7 @@ a key of BLOCKS. RUMORMILL names the program [target/release/rumormill].
 """
 
 import argparse
+import json
 import os
 import pathlib
 import re
@@ -33,29 +34,35 @@ PLOTS = {
     "strategies/sizes": "Bandwidth vs. cluster size",
     "strategies/rates": "Bandwidth vs. write rate",
 }
+HTML_REPORTS = ["compare-10000", "real-10000-per-node"]
 MARKERS = re.compile(r"(<!-- generated: (.+?) -->\n?).*?(<!-- end -->)", re.S)
 
 
-def report(result, *options):
-    """Runs `rumormill report` on a copy of a saved result, because it writes files."""
+def rumormill(directory, *arguments):
+    command = [PROGRAM, *arguments]
+    return subprocess.check_output(command, cwd=directory, env={"LANG": "C.UTF-8"}, encoding="utf-8")
+
+
+def report(result):
+    """A saved result's summary and HTML report. `rumormill report` writes files, so it gets a copy."""
     result_tables.read_valid(result)
     with tempfile.TemporaryDirectory() as home:
-        shutil.copytree(result_tables.SAVED / result, pathlib.Path(home, "result"))
-        command = [PROGRAM, "report", "result", *options]
-        return subprocess.check_output(command, cwd=home, env={"LANG": "C.UTF-8"}, encoding="utf-8")
+        copy = shutil.copytree(result_tables.SAVED / result, pathlib.Path(home, "result"))
+        return rumormill(home, "report", "result"), (copy / "report.html").read_text()
 
 
 def output(result):
     """A result's summary without the status line."""
-    lines = report(result).splitlines()[:-1]
-    return "\n".join(["```text", *lines, "```"])
+    summary, _ = report(result)
+    return "\n".join(["```text", *summary.splitlines()[:-1], "```"])
 
 
 def plot(result, title):
+    summary = result_tables.all_sizes() if result == "sizes" else result_tables.read_valid(result)
     with tempfile.TemporaryDirectory() as home:
-        file = pathlib.Path(home, "plot.svg")
-        report(result, "--plot", file, "--metric", "bandwidth", "--title", title)
-        return file.read_text()
+        pathlib.Path(home, "summary.json").write_text(json.dumps(summary))
+        rumormill(home, "report", ".", "--plot=plot.svg", "--metric=bandwidth", "--title", title)
+        return pathlib.Path(home, "plot.svg").read_text()
 
 
 BLOCKS = {"output": output} | result_tables.TABLES | optimizations.TABLES
@@ -85,6 +92,8 @@ def main():
     files = {page: regenerate(page) for page in PAGES}
     for result, title in PLOTS.items():
         files[ROOT / f"docs/images/{result.replace('/', '-')}.svg"] = plot(result, title)
+    for result in HTML_REPORTS:
+        _, files[ROOT / f"docs/results/{result}.html"] = report(result)
     files[ROOT / "docs/images/optimizations.svg"] = optimizations.chart()
     changed = [path for path, text in files.items() if not path.exists() or path.read_text() != text]
 
