@@ -200,6 +200,7 @@ impl WriteMetadata {
 
     /// The causal context: other nodes' writes to the same key that this write supersedes. Each dot also
     /// covers its writer's earlier writes to the key.
+    #[inline]
     pub fn context(&self) -> &[Dot] {
         self.0.as_ref().map_or(&[], |data| &data.context)
     }

@@ -161,6 +161,8 @@ impl ExpectedKeys {
         }
     }
 
+    // Keeps the common case in `record_stored` small enough to inline.
+    #[inline(never)]
     fn record_copies(&mut self, dot: Dot, arrivals: &[(NodeId, Time)], generations: &Generations) {
         let nodes =
             || arrivals.iter().map(|&(node, _)| node).filter(|node| node.index() < generations.nodes());

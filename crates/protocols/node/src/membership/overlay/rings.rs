@@ -58,6 +58,7 @@ impl Rings {
     }
 
     /// The neighbors of `node` on every ring among `members`. Empty if there is no other member.
+    #[inline]
     pub(crate) fn search(
         &self,
         node: NodeId,
