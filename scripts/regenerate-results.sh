@@ -323,8 +323,12 @@ criterion() {
     [[ -z $quick ]] || return 0
     CRITERION_HOME=$scratch/criterion cargo bench --locked --quiet -- --noplot >/dev/null
     scripts/criterion-table.py "$scratch/criterion" --json >"$scratch/timings.json"
+
+    local commit
+    commit=$(git rev-parse --short HEAD)
+    git diff --quiet HEAD -- 'Cargo.*' '*.rs' || commit+=-dirty
     printf '%s, %d cores, %s, Rust %s, commit %s\n' "$(sed -n '/^model name/{s/.*: //p;q}' /proc/cpuinfo)" "$(nproc)" \
-        "$(uname -sm)" "$(rustc --version | cut -d' ' -f2)" "$(git describe --always --dirty)" >"$scratch/machine.txt"
+        "$(uname -sm)" "$(rustc --version | cut -d' ' -f2)" "$commit" >"$scratch/machine.txt"
     save_from "$scratch" timings.json machine.txt
 }
 

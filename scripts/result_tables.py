@@ -66,7 +66,9 @@ def table(head, rows):
 
 def versus(label, show, reference, value):
     """A row with two values and their relative difference."""
-    return [label, show(reference), show(value), f"{value / reference - 1:+.1%}".replace("-", "−")]
+    change = value / reference - 1
+    percent = f"{change:+.1%}".replace("-", "−") if round(change, 3) else "0.0%"
+    return [label, show(reference), show(value), percent]
 
 
 METRICS = {
