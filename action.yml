@@ -43,7 +43,7 @@ runs:
       shell: bash
       run: |
         cd "$GITHUB_ACTION_PATH"
-        sum=$(find Cargo.lock Cargo.toml crates scenarios -type f -print0 | sort -z | xargs -0 sha256sum | sha256sum)
+        sum=$(find Cargo.lock Cargo.toml crates -type f -print0 | sort -z | xargs -0 sha256sum | sha256sum)
         echo "sum=${sum:0:16}" >>"$GITHUB_OUTPUT"
     - name: Find rumormill
       uses: actions/cache@v5

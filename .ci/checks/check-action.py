@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""Tests the compare step of action.yml, which must pass for equal versions and fail for 20% more bytes.
+"""Tests action.yml, which must pass for equal versions and fail for 20% more bytes.
 
-    .ci/checks/check-action.py [library] [recipe] [inputs]
+    .ci/checks/check-action.py [cache-key] [library] [recipe] [inputs]
 
 RUMORMILL names the program [target/release/rumormill]. The `recipe` check reports NOT RUN without network
 namespaces, or if the machine is too busy for `diff` to evaluate real nodes.
@@ -25,6 +25,8 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 PROGRAM = ROOT / os.environ.get("RUMORMILL", "target/release/rumormill")
 ACTION = (ROOT / "action.yml").read_text(encoding="utf-8")
 BANDWIDTH = " bandwidth-mean |"
+# CPU time depends on the machine's load, so it must not decide these checks.
+ANY_CPU = "cpu-per-node <= 1s"
 # Pads a JSON message by 20% of its wire size, which includes 28 B of IP and UDP headers.
 PADDED = '(lambda data: data + b" " * ((len(data) + 28) // 5))({})'
 
@@ -56,10 +58,17 @@ class Outcome:
 
 
 def main(names):
-    checks = {"library": library, "recipe": recipe, "inputs": inputs}
+    checks = {"cache-key": cache_key, "library": library, "recipe": recipe, "inputs": inputs}
     for name in names or checks:
         with tempfile.TemporaryDirectory() as home:
             checks[name](pathlib.Path(home))
+
+
+def cache_key(home):
+    outputs = home / "outputs"
+    done = run_step(find_step("source"), home, {"GITHUB_OUTPUT": outputs})
+    assert done.returncode == 0 and re.fullmatch(r"sum=[0-9a-f]{16}\n", outputs.read_text()), done.stdout
+    print("ok: derives a cache key from the sources")
 
 
 def library(home):
@@ -175,10 +184,11 @@ def defaults():
 
 def compare(home, **given):
     """Runs the step `compare` as GitHub does, with `home` as the workspace."""
-    step = re.search(r"^      id: compare\n(?:      .*\n)+", ACTION, re.M)[0]
+    step = find_step("compare")
     values = defaults()
     assert given.keys() <= values.keys(), f"the action has only the inputs {list(values)}"
     values.update(given)
+    values["threshold"] += f"\n{ANY_CPU}"
     variables = {
         variable: values[name] for variable, name in re.findall(r"(\w+): \$\{\{ inputs\.(\w+) \}\}", step)
     }
@@ -189,27 +199,33 @@ def compare(home, **given):
     summary.touch()
     outputs.touch()
     github = {
-        "GITHUB_ACTION_PATH": ROOT,
         "GITHUB_STEP_SUMMARY": summary,
         "GITHUB_OUTPUT": outputs,
         "RUNNER_TEMP": runner,
     }
 
-    done = subprocess.run(
-        ["bash", "-eo", "pipefail", "-c", textwrap.dedent(step.partition("run: |\n")[2])],
-        cwd=home,
-        env={**os.environ, **variables, **github, "RUMORMILL": PROGRAM},
-        stdout=subprocess.PIPE,
-        stderr=subprocess.STDOUT,
-        text=True,
-        check=False,
-    )
-
+    done = run_step(step, home, variables | github)
     return Outcome(
         done.returncode,
         done.stdout,
         summary.read_text(),
         dict(line.split("=", 1) for line in outputs.read_text().splitlines()),
+    )
+
+
+def find_step(name):
+    return re.search(rf"^      id: {name}\n(?:      .*\n)+", ACTION, re.M)[0]
+
+
+def run_step(step, home, variables):
+    return subprocess.run(
+        ["bash", "-eo", "pipefail", "-c", textwrap.dedent(step.partition("run: |\n")[2])],
+        cwd=home,
+        env={**os.environ, **variables, "GITHUB_ACTION_PATH": ROOT, "RUMORMILL": PROGRAM},
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        text=True,
+        check=False,
     )
 
 
