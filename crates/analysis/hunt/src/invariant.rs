@@ -107,7 +107,7 @@ impl Invariant {
 
                     // The scenario can have other writes, which a node may miss because it has just started.
                     let is_late = required_writes.after_faults == Some(run.metrics.count(metric::WRITES));
-                    buckets.any(|bucket| later(bucket.from_us) && bucket.reliability < 1.0)
+                    buckets.any(|bucket| later(bucket.from_us) && bucket.undelivered_writes > 0)
                         || is_late && run.metrics.count(metric::UNDELIVERED_NEW) > 0
                 }
                 Self::Consistency => {

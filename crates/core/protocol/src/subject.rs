@@ -168,7 +168,7 @@ bitflags! {
         /// The same events for the same seed.
         const REPEATABILITY = 1 << 8;
         /// Writes that disappear ([`Event::WriteLost`](crate::Event::WriteLost)).
-        const LOST_WRITES = 1 << 9;
+        const DISAPPEARANCES = 1 << 9;
         /// Wrong values ([`Event::Corrupted`](crate::Event::Corrupted)).
         const CHECKSUMS = 1 << 10;
     }
@@ -182,7 +182,7 @@ impl Default for Features {
 
 impl Default for Observations {
     fn default() -> Self {
-        Self::all() - Self::LOST_WRITES - Self::CHECKSUMS
+        Self::all() - Self::DISAPPEARANCES - Self::CHECKSUMS
     }
 }
 

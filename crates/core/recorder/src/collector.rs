@@ -25,7 +25,7 @@ mod zone_times;
 use rumormill_net::{Inspection, StateReport};
 use rumormill_protocol::{Dot, Event, NodeId, Observations, Status, Time};
 use rumormill_results::{MachineUsage, Run};
-use rumormill_scenario::Case;
+use rumormill_scenario::{Case, FaultKind, PlannedFault};
 
 use crate::{
     CounterSnapshot, ProgressSample,
@@ -62,8 +62,6 @@ pub(crate) enum Observation<'a> {
     /// Nodes applied or received a write that they had not lost before. A
     /// [`DeliveryBatch`](crate::DeliveryBatch) can be observed after events that followed it.
     Applied { dot: Dot, arrivals: &'a [(NodeId, Time)] },
-    /// The load generator dropped a write after the warm-up.
-    WriteDropped,
     /// A write is about to be evicted from the ground truth. Each writer's writes arrive newest first. Writes
     /// still open at the end are never observed, so add them in [`Collector::finish`].
     WriteFinished(&'a WriteCoverage<'a>),
@@ -126,8 +124,25 @@ pub(crate) enum DepartureKind {
     Crash,
     /// The node leaves for good.
     Leave,
-    /// The node stops, but will restart later.
-    Restart,
+    /// The node fails for long enough that the others should notice.
+    LongRestart,
+    /// The node fails, but comes back too soon to time its detection.
+    ShortRestart,
+    /// The node leaves, and comes back later.
+    GracefulRestart,
+}
+
+impl DepartureKind {
+    /// How a fault takes its nodes down, if it does.
+    pub(crate) fn of(fault: &PlannedFault) -> Option<Self> {
+        match fault.kind {
+            FaultKind::Crash => Some(Self::Crash),
+            FaultKind::Leave if fault.restarts() => Some(Self::GracefulRestart),
+            FaultKind::Leave => Some(Self::Leave),
+            _ if fault.is_long_restart() => Some(Self::LongRestart),
+            kind => kind.stops_nodes().then_some(Self::ShortRestart),
+        }
+    }
 }
 
 /// What collectors need to know about a finished run.

@@ -98,6 +98,7 @@ impl<'a> Recorder<'a> {
         truth.writes.measures_latency_from_issue = case.mode() == Mode::Programs;
         truth.writes.tracks_keys = case.subject().is_external_store();
         truth.writes.expects_new_nodes = !case.is_stable();
+        truth.writes.expire_on_restart = case.subject().key_expiry.after_restart;
         if case.workload.measured_nodes == MeasuredNodes::Healthy {
             truth.writes.ignored_nodes = truth.faults.all_targets();
         }
@@ -206,7 +207,7 @@ impl<'a> Recorder<'a> {
     /// before [`begin_measured_phase`](Self::begin_measured_phase).
     pub fn drop_write(&mut self) {
         if self.meter.is_some() {
-            self.observe(self.truth.measured.start, Observation::WriteDropped);
+            self.truth.writes.record_drop();
         }
     }
 
@@ -231,14 +232,10 @@ impl<'a> Recorder<'a> {
         self.observe(at, Observation::FaultBegan(fault));
 
         for &node in &planned.nodes {
-            match planned.kind {
-                FaultKind::JoinStorm => self.join(node, at),
-                FaultKind::Leave if planned.duration.is_none() => {
-                    self.record_node_down(node, at, DepartureKind::Leave);
-                }
-                FaultKind::Crash => self.record_node_down(node, at, DepartureKind::Crash),
-                kind if kind.stops_nodes() => self.record_node_down(node, at, DepartureKind::Restart),
-                _ => {}
+            if let Some(kind) = DepartureKind::of(&planned) {
+                self.record_node_down(node, at, kind);
+            } else if planned.kind == FaultKind::JoinStorm {
+                self.join(node, at);
             }
             if planned.kind == FaultKind::Leave {
                 self.record_leave(node, at);

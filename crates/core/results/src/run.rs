@@ -4,6 +4,7 @@ mod anomaly;
 mod conditions;
 mod details;
 mod fleet;
+mod outcomes;
 mod recording;
 mod series;
 mod transport;
@@ -16,7 +17,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::{CensoredHistogram, Metric, MetricGroup, Metrics, Point, Value, Verdict, metric};
 
-pub use self::{anomaly::*, conditions::*, details::*, fleet::*, recording::*, series::*, transport::*};
+pub use self::{
+    anomaly::*, conditions::*, details::*, fleet::*, outcomes::*, recording::*, series::*, transport::*,
+};
 
 /// A latency is invalid if the machine accounts for more than this fraction of it, and for more than
 /// [`EXPLAINED_US`].

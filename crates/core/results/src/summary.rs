@@ -243,7 +243,9 @@ impl Summary {
     /// Whether the scenario's faults crash nodes, which makes detection its main result. The crash round that
     /// follows a healthy run doesn't count.
     pub fn has_crashes(&self) -> bool {
-        self.conditions().iter().any(|cluster| cluster.faults.contains_key(FaultKind::Crash.name()))
+        self.conditions()
+            .iter()
+            .any(|cluster| cluster.has_long_restarts || cluster.faults.contains_key(FaultKind::Crash.name()))
     }
 
     /// Whether the scenario has faults, churn, stages or a trace.

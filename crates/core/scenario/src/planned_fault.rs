@@ -27,6 +27,10 @@ pub struct PlannedFault {
 }
 
 impl PlannedFault {
+    /// The shortest restart that counts as a crash. It doesn't depend on the subject or on whether anyone noticed,
+    /// because either would keep only the fast samples.
+    pub const MIN_LONG_RESTART: Duration = Duration::from_secs(30);
+
     /// Expands `fault` into one planned fault, or several if it is rolled out gradually or restarts nodes
     /// repeatedly. `cluster` is the initial cluster size.
     pub(crate) fn plan(
@@ -102,6 +106,11 @@ impl PlannedFault {
     /// Whether the fault stops nodes that later rejoin.
     pub const fn restarts(&self) -> bool {
         self.kind.stops_nodes() && self.duration.is_some()
+    }
+
+    /// Whether this is a restart whose detection is timed like that of a crash.
+    pub fn is_long_restart(&self) -> bool {
+        self.kind == FaultKind::Restart && self.duration >= Some(Self::MIN_LONG_RESTART)
     }
 
     /// Whether restarted nodes get a new address.

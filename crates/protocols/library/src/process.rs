@@ -209,7 +209,7 @@ impl LibraryProcess {
             match parse(&line, self.nodes) {
                 Some(LibraryLine::NotReported(unreported)) => self.capabilities.reports -= unreported,
                 Some(LibraryLine::ReportsLostWrites) => {
-                    self.capabilities.reports |= Observations::LOST_WRITES;
+                    self.capabilities.reports |= Observations::DISAPPEARANCES;
                 }
                 Some(LibraryLine::Reusable) => self.capabilities.is_reusable = true,
                 Some(LibraryLine::KeepsState) => self.capabilities.greeting.keeps_state = true,

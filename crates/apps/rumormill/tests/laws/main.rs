@@ -1,6 +1,6 @@
 //! Properties that hold for random scenarios.
 //!
-//! The laws pass scenario text to the binary and read `summary.json`, so they know nothing of its internals.
+//! Most laws pass scenario text to the binary and read `summary.json`, so they know nothing of its internals.
 //! `cargo test` checks a fixed sample. For a campaign with new scenarios, set the number of cases per law:
 //!
 //! ```sh
@@ -13,6 +13,7 @@
 mod accounting;
 mod equivalence;
 mod generator;
+mod outcomes;
 mod outputs;
 mod program;
 mod recovery;

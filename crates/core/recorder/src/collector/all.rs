@@ -52,7 +52,7 @@ impl Collectors {
             preloaded_keys: PreloadedKeysCollector::new(preloaded_keys),
             queues: QueuesCollector::default(),
             recovery: RecoveryCollector::new(truth),
-            detection: DetectionCollector::default(),
+            detection: DetectionCollector::new(truth),
             throughput: ThroughputCollector::default(),
             stages: StagesCollector::new(case, start),
             workload: WorkloadCollector::default(),

@@ -106,7 +106,7 @@ impl ChurnCollector {
             }
         }
         self.restarts.remove_observer(at, node);
-        if departure.kind != DepartureKind::Restart {
+        if matches!(departure.kind, DepartureKind::Crash | DepartureKind::Leave) {
             self.restarts.retire(at, node);
         }
 
@@ -122,7 +122,9 @@ impl ChurnCollector {
                     self.record_departure_seen(at, Pair { observer, member: node }, generations);
                 }
             }
-            DepartureKind::Restart => self.restarts.record_stop(at, node, &departure.declared_dead_by),
+            DepartureKind::LongRestart | DepartureKind::ShortRestart | DepartureKind::GracefulRestart => {
+                self.restarts.record_stop(at, node, &departure.declared_dead_by);
+            }
             DepartureKind::Crash => {}
         }
     }

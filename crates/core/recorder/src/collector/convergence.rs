@@ -1,4 +1,4 @@
-//! Measures convergence latency and finds undelivered writes.
+//! Measures convergence latency and counts the outcomes of writes.
 
 mod over_time;
 mod spread;
@@ -6,7 +6,7 @@ mod spread;
 use std::{cmp::Reverse, ops::Range};
 
 use rumormill_protocol::{Dot, Time};
-use rumormill_results::{Anomaly, AnomalyKind, Run, Value, metric};
+use rumormill_results::{Anomaly, AnomalyKind, OutcomeCounts, Run, Value, WriteOutcome, metric};
 
 use self::spread::WriteSpread;
 use crate::{
@@ -24,7 +24,7 @@ const MAX_COMPLETIONS: usize = 10_000;
 /// Computes how fast writes reached the nodes.
 ///
 /// Latencies start at the *scheduled* time of a write. If a node never gets a write, the time until the end
-/// of the run counts as a lower bound. A write is ignored if its writer crashed before it could spread.
+/// of the run counts as a lower bound. A lost write has no latency.
 #[derive(Debug)]
 pub(crate) struct ConvergenceCollector {
     /// Totals over finished writes. Open writes are still in the ground truth.
@@ -35,8 +35,8 @@ pub(crate) struct ConvergenceCollector {
 /// Totals over the writes of the measured phase.
 #[derive(Clone, Debug)]
 struct ConvergenceTotals {
-    writes: u64,
-    undelivered_writes: u64,
+    /// Excludes the finished writes that await the final inspection.
+    outcomes: OutcomeCounts<WriteOutcome>,
     /// Missed deliveries to nodes that joined or restarted before the write.
     missed_by_new_nodes: u64,
     spread: WriteSpread,
@@ -58,9 +58,11 @@ impl Collector for ConvergenceCollector {
         if let Observation::WriteFinished(reach) = *observation
             && reach.counts()
         {
-            // With an ordered log, only the final inspection shows whether a node is missing a write.
-            let is_missing = !truth.writes.are_ordered() && reach.was_missing();
-            self.totals.add(reach, is_missing, at, truth);
+            if reach.awaits_inspection() {
+                self.totals.add_deliveries(reach, at, truth);
+            } else {
+                self.totals.add(reach, reach.outcome(at, truth), at, truth);
+            }
             self.clock_effects.add(reach);
         }
     }
@@ -73,7 +75,15 @@ impl Collector for ConvergenceCollector {
         let GroundTruth { writes, disappeared, generations, measured, .. } = end.truth;
         let receivers = generations.receivers();
         let mut totals = self.totals.clone();
-        writes.for_each(&receivers, |reach| totals.add(reach, reach.was_missing(), end.at, end.truth));
+        writes.for_each(&receivers, |reach| {
+            let outcome = match reach.outcome(end.at, end.truth) {
+                WriteOutcome::Undelivered if end.is_cut_off => WriteOutcome::InFlight,
+                outcome => outcome,
+            };
+            totals.add(reach, outcome, end.at, end.truth);
+        });
+        let forgotten = writes.forgotten_outcomes(&receivers);
+        totals.outcomes.merge(&forgotten);
 
         // An interrupted run can't tell whether its open writes would have arrived, so only finished writes can
         // be missing. Open ones still contribute lower bounds, because omitting them would flatter the latency.
@@ -83,28 +93,16 @@ impl Collector for ConvergenceCollector {
         run.details.anomalies.extend(totals.missing.into_iter().map(|(_, anomaly)| anomaly));
         run.details.anomalies.extend(disappeared.anomaly(measured.start, writes));
 
-        totals.spread.report(run);
+        totals.spread.report(forgotten.count(WriteOutcome::Lost), run);
         end.traffic.add_messages(&mut run.recording.windows);
-        run.metrics.set(metric::WRITES, totals.writes);
-        run.metrics.set(metric::REJECTED_WRITES, writes.count_rejected());
+        self.report_outcomes(totals.outcomes, end, run);
 
         run.metrics.set(metric::DISAPPEARED, disappeared.count());
         run.details.disappeared_between_healthy = disappeared.count_of_healthy();
 
         if end.is_cut_off {
-            let is_lower_bound = !self.is_settled(end.truth);
-            run.metrics
-                .set(metric::UNDELIVERED, Value { is_lower_bound, ..self.totals.undelivered_writes.into() });
-            run.metrics
-                .set(metric::UNISSUED_WRITES, writes.count_unissued() - writes.pending().count() as u64);
             run.discard(|row| row == metric::RELIABILITY);
-            return;
-        }
-
-        run.metrics
-            .set(metric::UNDELIVERED, totals.undelivered_writes + writes.count_forgotten_missing(&receivers));
-        run.metrics.set(metric::UNISSUED_WRITES, writes.count_unissued());
-        if receivers.all().iter().any(|receiver| receiver.is_new() && !receiver.up.is_empty()) {
+        } else if receivers.all().iter().any(|receiver| receiver.is_new() && !receiver.up.is_empty()) {
             run.metrics.set(metric::UNDELIVERED_NEW, totals.missed_by_new_nodes);
         }
     }
@@ -113,13 +111,30 @@ impl Collector for ConvergenceCollector {
 impl ConvergenceCollector {
     pub(crate) fn new(truth: &GroundTruth) -> Self {
         let totals = ConvergenceTotals {
-            writes: 0,
-            undelivered_writes: 0,
+            outcomes: OutcomeCounts::default(),
             missed_by_new_nodes: 0,
             spread: WriteSpread::new(truth),
             missing: Vec::new(),
         };
         Self { totals, clock_effects: ClockEffects::default() }
+    }
+
+    /// Sets the counts of writes, given the outcomes of those that measured nodes have issued.
+    fn report_outcomes(&self, mut outcomes: OutcomeCounts<WriteOutcome>, end: &End<'_>, run: &mut Run) {
+        run.metrics.set(metric::WRITES, outcomes.total());
+
+        let writes = &end.truth.writes;
+        let if_pending = if end.is_cut_off { WriteOutcome::Pending } else { WriteOutcome::Unissued };
+        outcomes.add(if_pending, writes.pending().count() as u64);
+        outcomes.merge(writes.untracked());
+
+        let is_lower_bound = end.is_cut_off && !self.is_settled(end.truth);
+        let undelivered = outcomes.count(WriteOutcome::Undelivered);
+        run.metrics.set(metric::UNDELIVERED, Value { is_lower_bound, ..undelivered.into() });
+        run.metrics.set(metric::LOST_WRITES, outcomes.count(WriteOutcome::Lost));
+        run.metrics.set(metric::REJECTED_WRITES, outcomes.count(WriteOutcome::Rejected));
+        run.metrics.set(metric::UNISSUED_WRITES, outcomes.count(WriteOutcome::Unissued));
+        run.details.writes = outcomes;
     }
 
     /// Counts the deliveries that appear to precede their write's scheduled time.
@@ -140,18 +155,23 @@ impl ConvergenceCollector {
 }
 
 impl ConvergenceTotals {
-    /// Adds a measured write. Outstanding deliveries are censored at `now`.
-    fn add(&mut self, reach: &WriteCoverage<'_>, is_missing: bool, now: Time, truth: &GroundTruth) {
-        self.writes += 1;
-        let is_lost_with_writer = reach.was_lost_with_writer();
-        if is_missing && !is_lost_with_writer || reach.was_lost_before_outage(now, truth) {
-            self.undelivered_writes += 1;
+    fn add(&mut self, reach: &WriteCoverage<'_>, outcome: WriteOutcome, now: Time, truth: &GroundTruth) {
+        self.outcomes.add(outcome, 1);
+        let is_gone = match outcome {
+            WriteOutcome::Lost => true,
+            // All its receivers went down without it.
+            WriteOutcome::Undelivered => reach.has_died_out() && reach.awaited().next().is_none(),
+            _ => false,
+        };
+        if is_gone {
+            self.spread.add_lost(reach.scheduled_at);
+        } else {
+            self.add_deliveries(reach, now, truth);
         }
+    }
 
-        // A write that was lost with its writer can reach no node.
-        if is_lost_with_writer {
-            return;
-        }
+    /// Adds the deliveries of a measured write. Outstanding ones are censored at `now`.
+    fn add_deliveries(&mut self, reach: &WriteCoverage<'_>, now: Time, truth: &GroundTruth) {
         if truth.generations.transient_nodes().next().is_some() {
             let new = reach.others().filter(|(receiver, _)| receiver.is_new() && receiver.is_still_up());
             let due = new.filter(|(receiver, _)| receiver.up.start <= reach.scheduled_at);
@@ -186,6 +206,7 @@ impl ClockEffects {
         let times = &reach.deliveries().times;
         self.negative_latencies += times.iter().filter(|&&at| at < reach.scheduled_at).count() as u64;
         if !times.is_empty()
+            && !reach.has_died_out()
             && let Some(last) = reach.completed()
         {
             self.completions.add(reach.number(), reach.scheduled_at..last.max(reach.scheduled_at));

@@ -3,15 +3,17 @@
 mod failures;
 mod false_positive_pairs;
 mod false_positives;
+mod latencies;
 
 use std::{collections::BTreeMap, ops::Range, time::Duration};
 
 use rumormill_protocol::{Event, NodeId, NodeSet, Status, Time};
-use rumormill_results::{Anomaly, AnomalyKind, Run, metric};
+use rumormill_results::{Anomaly, AnomalyKind, OutageOutcome, Run, metric};
 
+pub(crate) use self::latencies::DetectionLatencies;
 use self::{failures::Failures, false_positive_pairs::FalsePositivePairs, false_positives::FalsePositives};
 use crate::{
-    collector::{Collector, Departure, DepartureKind, End, Observation},
+    collector::{Collector, End, Observation},
     time::micros_between,
     truth::{GroundTruth, Pair},
 };
@@ -33,7 +35,7 @@ const MAX_MEMBERS: usize = 100;
 ///
 /// Detection times start at the crash. A false suspicion counts if it exists in the measured phase. A false
 /// positive counts until the end of the run.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct DetectionCollector {
     failures: Failures,
     false_positives: FalsePositives,
@@ -45,20 +47,14 @@ impl Collector for DetectionCollector {
     #[inline]
     fn observe(&mut self, at: Time, observation: &Observation<'_>, truth: &GroundTruth) {
         match *observation {
-            Observation::Down(departure) if departure.kind == DepartureKind::Crash => {
-                if truth.generations.unaware_observers(departure.node).next().is_some() {
-                    self.failures.record_early_crash(departure.node, at);
-                } else {
-                    self.record_crash(at, departure, truth);
-                }
-            }
-            Observation::Down(departure) => self.failures.record_down(departure.node),
+            Observation::Down(departure) => self.failures.record_down(at, departure, &truth.generations),
+            Observation::Up(node) => self.failures.record_up(at, node, truth),
             Observation::Reported {
                 node,
                 event: event @ (Event::Alive(member) | Event::DeclaredDead(member) | Event::Left(member)),
-            } if !truth.generations.is_always_up(node) => {
-                self.failures
-                    .record_belief(Pair { observer: node, member }, matches!(event, Event::Alive(_)));
+            } => {
+                let is_alive = matches!(event, Event::Alive(_));
+                self.failures.record_belief(Pair { observer: node, member }, is_alive, &truth.generations);
             }
             Observation::Reported { event: Event::Suspected(member), .. }
                 if !truth.generations.is_up(member, at) =>
@@ -87,9 +83,11 @@ impl Collector for DetectionCollector {
     }
 
     fn finish(&self, end: &End<'_>, run: &mut Run) {
-        let GroundTruth { generations, zones, measured, .. } = end.truth;
+        let GroundTruth { generations, zones, measured, faults, .. } = end.truth;
         run.details.anomalies.extend(self.wrong_views.anomalies(measured.start));
-        run.metrics.set(metric::FAILURES, self.failures.count());
+        let outages = self.failures.totals(end.at, end.truth);
+        run.metrics.set(metric::FAILURES, outages.timed);
+        run.details.outages.clone_from(&outages.outcomes);
         if end.truth.has_partial_views {
             return;
         }
@@ -98,45 +96,48 @@ impl Collector for DetectionCollector {
         run.details.observed_node_seconds = node_seconds.iter().sum::<f64>().round() as u64;
         run.metrics.set(metric::FALSE_SUSPICIONS, end.truth.false_suspicions.counted());
 
-        self.failures.report(end.at, generations, run);
-        self.failures.by_zone(end.at, generations, zones).report(metric::DETECTION_PER_OBSERVER, run);
-        if end.is_cut_off {
-            run.discard(|row| row == metric::UNDETECTED);
+        outages.latencies.report(run);
+        outages.by_zone.report(metric::DETECTION_PER_OBSERVER, run);
+        if !end.is_cut_off {
+            run.metrics.set(metric::UNDETECTED, outages.outcomes.count(OutageOutcome::Undetected));
         }
+        if faults.all().iter().any(|fault| fault.planned.is_long_restart()) {
+            run.metrics.set(metric::UNNOTICED_RESTARTS, outages.outcomes.count(OutageOutcome::Returned));
+        }
+
         self.pairs.report(zones, run);
         self.false_positives.report(end.at, run);
     }
 }
 
 impl DetectionCollector {
-    /// Adds the detection latencies of an earlier phase, which must have detected all of its crashes.
-    pub(crate) fn include_earlier_crashes(&mut self, earlier: &Run) {
-        self.failures.earlier.clone_from(&earlier.recording.histograms);
+    pub(crate) fn new(truth: &GroundTruth) -> Self {
+        Self {
+            failures: Failures::new(&truth.zones),
+            false_positives: FalsePositives::default(),
+            pairs: FalsePositivePairs::default(),
+            wrong_views: WrongViews::default(),
+        }
+    }
+
+    /// The samples of a run that ends at `end`.
+    pub(crate) fn latencies(&self, end: Time, truth: &GroundTruth) -> DetectionLatencies {
+        self.failures.totals(end, truth).latencies
+    }
+
+    /// Makes the crash round add its samples to those of the preceding run.
+    pub(crate) fn include_earlier_crashes(&mut self, earlier: &DetectionLatencies) {
+        self.failures.ended.latencies.clone_from(earlier);
     }
 
     /// The time of the first crash.
-    pub(crate) fn first_crash(&self) -> Option<Time> {
-        self.failures.first_crash_at()
+    pub(crate) const fn first_crash(&self) -> Option<Time> {
+        self.failures.first_crash_at
     }
 
     /// For each crash that all observers know, the time from the crash to its last detection.
     pub(crate) fn detection_times(&self, truth: &GroundTruth) -> Vec<Range<Time>> {
         self.failures.detection_times(&truth.generations)
-    }
-
-    /// Records a crash. Existing suspicions and false positives about the node become instant detections.
-    fn record_crash(&mut self, at: Time, departure: &Departure, truth: &GroundTruth) {
-        self.failures.record_crash(departure.node, at);
-        if departure.was_suspected || !departure.declared_dead_by.is_empty() {
-            self.failures.record_suspicion(at, departure.node);
-        }
-        for &observer in &departure.declared_dead_by {
-            self.failures.record_declared_dead(
-                at,
-                Pair { observer, member: departure.node },
-                &truth.generations,
-            );
-        }
     }
 
     fn record_false_positive(&mut self, at: Time, pair: Pair, truth: &GroundTruth) {

@@ -55,10 +55,10 @@ impl Default for WritesAgreed {
 }
 
 impl WritesAgreed {
-    /// Adds a write. Ignores writes that were lost with their writer.
+    /// Adds a write. Ignores writes that were lost with the nodes that held them.
     fn add(&mut self, reach: &WriteCoverage<'_>, fault: &ActiveFault) {
         let is_before_end = fault.ended_at.is_none_or(|ended| reach.scheduled_at < ended);
-        if reach.counts() && is_before_end && !reach.cannot_spread() {
+        if reach.counts() && is_before_end && !reach.has_died_out() {
             self.0 = self.0.and_then(|agreed| Some(agreed.max(reach.completed()?)));
         }
     }

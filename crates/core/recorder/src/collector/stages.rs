@@ -67,7 +67,7 @@ impl StagesCollector {
         let Some(position) = self.position(reach.scheduled_at) else { return };
         let stage = &mut self.stages[position];
         stage.writes += 1;
-        if reach.was_lost_with_writer() || pairs.is_empty() {
+        if reach.has_died_out() || pairs.is_empty() {
             return;
         }
 

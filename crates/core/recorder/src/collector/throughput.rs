@@ -7,7 +7,7 @@ mod outstanding;
 use std::{ops::Range, time::Duration};
 
 use rumormill_protocol::{Observations, Time};
-use rumormill_results::{Problem, Run, metric};
+use rumormill_results::{Problem, Run, WriteOutcome, metric};
 use rumormill_scenario::FaultKind;
 
 use self::{
@@ -36,7 +36,6 @@ const MIN_ARRIVED_FRACTION: f64 = 0.99;
 #[derive(Debug, Default)]
 pub(crate) struct ThroughputCollector {
     late_writes: u64,
-    dropped_writes: u64,
     /// Totals over finished writes. Open writes are still in the ground truth.
     totals: ThroughputTotals,
     edges: Edges,
@@ -66,7 +65,6 @@ impl Collector for ThroughputCollector {
             Observation::Wrote { request: Some(request), .. } if is_late(request, at, truth) => {
                 self.late_writes += 1;
             }
-            Observation::WriteDropped => self.dropped_writes += 1,
             Observation::WriteFinished(reach) => {
                 self.totals.add(reach, &truth.measured);
                 self.edges.add(reach, &truth.measured);
@@ -78,7 +76,8 @@ impl Collector for ThroughputCollector {
     fn finish(&self, end: &End<'_>, run: &mut Run) {
         let GroundTruth { writes, generations, measured, .. } = end.truth;
         let offered = writes.count_offered();
-        if offered + self.dropped_writes == 0 || !end.reports.contains(Observations::WRITES) {
+        let dropped = writes.untracked().count(WriteOutcome::Dropped);
+        if offered + dropped == 0 || !end.reports.contains(Observations::WRITES) {
             return;
         }
 
@@ -112,7 +111,7 @@ impl Collector for ThroughputCollector {
         run.details.arrived_fraction = arrived_fraction;
         run.metrics.set(metric::OFFERED, ratio(offered as f64, seconds));
         run.metrics.set(metric::DELIVERED, ratio(deliveries, receivers * seconds));
-        run.metrics.set(metric::DROPPED_WRITES, self.dropped_writes);
+        run.metrics.set(metric::DROPPED_WRITES, dropped);
         run.metrics.set(metric::SUPERSEDED, ratio(totals.superseded_pairs as f64, awaited));
         run.metrics.set(metric::BACKLOG_GROWS, u64::from(backlog_grows));
         if has_recovered {
@@ -141,7 +140,7 @@ impl ThroughputCollector {
 impl ThroughputTotals {
     /// Adds a write of the warm-up or the measured phase.
     fn add(&mut self, reach: &WriteCoverage<'_>, measured: &Range<Time>) {
-        if reach.was_lost_with_writer() {
+        if reach.has_died_out() {
             return;
         }
 

@@ -5,7 +5,11 @@ use std::collections::BTreeMap;
 use rumormill_protocol::{Dot, Key, NodeId, Time};
 
 use super::{InitialState, Recorder};
-use crate::{TimedEvent, collector::catch_up::CatchUpCollector, truth::WriteHistory};
+use crate::{
+    TimedEvent,
+    collector::{catch_up::CatchUpCollector, detection::DetectionLatencies},
+    truth::WriteHistory,
+};
 
 /// The state that earlier runs have left in a cluster.
 #[derive(Clone, Debug, Default)]
@@ -19,6 +23,8 @@ pub struct EarlierRuns {
     deleted_keys: Vec<(NodeId, Key)>,
     /// Each node's latest event about its leader.
     leader_events: BTreeMap<NodeId, TimedEvent>,
+    /// The last run's samples, which a crash round adds to.
+    pub(super) detection: DetectionLatencies,
 }
 
 impl Recorder<'_> {
@@ -35,6 +41,7 @@ impl Recorder<'_> {
             spread_writes: self.truth.bootstrap.spread_writes().collect(),
             deleted_keys: self.truth.keys.deleted().chain(pending_deletes).collect(),
             leader_events: self.leader_events.clone(),
+            detection: self.collectors.detection.latencies(at, &self.truth),
         };
         InitialState { at, earlier_runs, ..self.start.clone() }
     }

@@ -47,7 +47,7 @@ impl Recorder<'_> {
 
     /// Ends the crash round, and adds it to the preceding run.
     pub fn finish_crashes(mut self, outcome: &RunOutcome, run: &mut Run) {
-        self.collectors.detection.include_earlier_crashes(run);
+        self.collectors.detection.include_earlier_crashes(&self.start.earlier_runs.detection);
         let traffic = self.end_traffic(&outcome.snapshot);
         let mut round = self.measure(outcome, &traffic, validate_crash_round);
         run.verdict.merge(std::mem::take(&mut round.verdict));
@@ -87,6 +87,7 @@ fn merge_detection(run: &mut Run, round: &mut Run) {
     const DISTINCT_NODES: [Metric; 2] = [metric::FALSE_POSITIVES, metric::FALSE_POSITIVES_MULTI_OBSERVER];
 
     run.details.observed_node_seconds += round.details.observed_node_seconds;
+    run.details.outages.merge(&round.details.outages);
     let counts = Metric::all().filter(|row| row.group == MetricGroup::Detection && row.unit == Unit::Count);
     for metric in counts.filter(|row| !DISTINCT_NODES.contains(row)) {
         let sum = round.metrics.number(metric).map(|count| count + run.metrics.or_zero(metric));
@@ -96,7 +97,8 @@ fn merge_detection(run: &mut Run, round: &mut Run) {
     let is_round_worse =
         round.metrics.count(metric::FALSE_POSITIVES) >= run.metrics.count(metric::FALSE_POSITIVES);
     run.copy_from(round, |row| {
-        let describes_faults = matches!(row, metric::PARTITION | metric::RECOVERY);
+        let describes_faults =
+            matches!(row, metric::PARTITION | metric::RECOVERY | metric::UNNOTICED_RESTARTS);
         row.group == MetricGroup::Detection
             && !describes_faults
             && (is_round_worse || !DISTINCT_NODES.contains(&row))

@@ -49,7 +49,7 @@ impl Recorder<'_> {
         let mut finished = Vec::new();
         self.truth.writes.for_each_finished(now, &self.truth.generations.receivers(), |reach| {
             self.collectors.observe(now, &Observation::WriteFinished(reach), &self.truth);
-            finished.push(reach.dot);
+            finished.push((reach.dot, reach.awaits_inspection()));
         });
         self.truth.writes.forget(&finished, now);
     }

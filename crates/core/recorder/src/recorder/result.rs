@@ -197,7 +197,7 @@ fn discard_unreported(run: &mut Run, mut reports: Observations) {
         reports -= Observations::SUSPICIONS;
     }
     if !reports.contains(Observations::WRITES) {
-        reports -= Observations::LOST_WRITES;
+        reports -= Observations::DISAPPEARANCES;
     }
     run.discard(|row| !reports.contains(row.needs));
 }

@@ -69,6 +69,12 @@ impl Receivers {
         self.later_generations.get(&node)?.iter().copied().find(|&index| at < self.all[index].up.end)
     }
 
+    /// The generations of a node, in order.
+    pub(crate) fn generations(&self, node: NodeId) -> impl DoubleEndedIterator<Item = &Receiver> {
+        let later = self.later_generations.get(&node).into_iter().flatten();
+        self.all.get(node.index()).into_iter().chain(later.map(|&index| &self.all[index]))
+    }
+
     /// Whether a node is up for the whole run.
     pub(crate) fn is_always_up(&self, node: NodeId) -> bool {
         self.all[node.index()].up == (Time::ZERO..Receiver::NEVER)

@@ -1,7 +1,9 @@
 //! Tracks each write until all nodes have it.
 
 mod forgotten;
+mod outcome;
 mod reach;
+mod spread;
 
 use std::{
     cell::OnceCell,
@@ -12,10 +14,12 @@ use std::{
 
 use fixedbitset::FixedBitSet;
 use rumormill_protocol::{Dot, Key, NodeId, NodeSet, RejectReason, Time, is_multi_writer};
+use rumormill_results::{OutcomeCounts, WriteOutcome};
 
 use super::receivers::Receivers;
 use forgotten::ForgottenWrites;
 pub(crate) use reach::WriteCoverage;
+use spread::Spread;
 
 /// The shortest time for which a write stays open. Events of different nodes come only roughly in order.
 const MIN_WAIT: Duration = Duration::from_secs(1);
@@ -51,8 +55,8 @@ pub(crate) struct Writes {
     left_at: BTreeMap<NodeId, Time>,
     /// Writes that count but were rejected, by reason.
     rejections: BTreeMap<RejectReason, u64>,
-    /// Counted writes that were never issued because the writer went down first.
-    unissued: u64,
+    /// The outcomes of counted writes whose deliveries aren't followed.
+    untracked: OutcomeCounts<WriteOutcome>,
     /// Whether latencies start when the origin has the write, instead of at the scheduled time.
     pub(crate) measures_latency_from_issue: bool,
     model: DeliveryModel,
@@ -60,6 +64,8 @@ pub(crate) struct Writes {
     pub(crate) tracks_keys: bool,
     /// Whether nodes may join or restart.
     pub(crate) expects_new_nodes: bool,
+    /// Whether the protocol drops a writer's keys when it restarts.
+    pub(crate) expire_on_restart: bool,
     /// Nodes that are ignored both as writers and as receivers.
     pub(crate) ignored_nodes: NodeSet,
     /// Whether the final inspection took place. It does not if the run is interrupted.
@@ -76,40 +82,6 @@ enum DeliveryModel {
     Store,
     /// Only that write.
     Broadcast,
-}
-
-/// Who has a write, either directly or through a later one that settles it.
-#[derive(Clone)]
-struct Spread {
-    /// Indexed by receiver.
-    received_at: Vec<Option<Time>>,
-    /// The writer's earliest generation in which such a write reached another node.
-    delivered_generation: Option<usize>,
-}
-
-impl Spread {
-    fn clear(&mut self) {
-        self.received_at.fill(None);
-        self.delivered_generation = None;
-    }
-
-    /// Adds the arrivals of one write, and sets `reported` to the receivers that had one.
-    #[inline]
-    fn add(&mut self, writer: NodeId, write: &OpenWrite, receivers: &Receivers, reported: &mut [bool]) {
-        reported.fill(false);
-        // No node restarts during the warm-up, so node IDs are also receiver indices.
-        for index in write.early_receivers.ones() {
-            self.received_at[index] = Some(Time::ZERO);
-            reported[index] = true;
-        }
-
-        // Ignore the writer because a restarted writer can get its own writes back.
-        for (node, at) in write.arrivals.iter().copied().filter(|(node, _)| *node != writer) {
-            let Some(index) = receivers.index(node, at) else { continue };
-            self.received_at[index] = Some(self.received_at[index].map_or(at, |first| first.min(at)));
-            reported[index] = true;
-        }
-    }
 }
 
 /// A write that the coordinator has asked a node to issue.
@@ -129,6 +101,9 @@ pub(crate) struct WriteRequest {
 #[derive(Debug, Default)]
 struct OpenWrite {
     request_number: u64,
+    /// When it was due, which decides whether it counts.
+    due_at: Time,
+    /// When its latency starts. `None` unless it was requested and its writer has reported it.
     scheduled_at: Option<Time>,
     /// Only set with [`Writes::tracks_keys`].
     key: Option<Key>,
@@ -226,10 +201,14 @@ impl Writes {
             if let Some(previous) = previous.and_then(|previous| self.open.get_mut(&previous)) {
                 previous.replaced_at = Some(at);
             }
+            if self.counts(request.at) && self.ignored_nodes.contains(dot.writer) {
+                self.untracked.add(WriteOutcome::Unmeasured, 1);
+            }
         }
 
         let write = self.open.entry(dot).or_default();
         write.request_number = number;
+        write.due_at = request.as_ref().map_or(at, |request| request.at);
         write.value_bytes = request.as_ref().and_then(|request| request.value_bytes).unwrap_or(0);
         if self.tracks_keys {
             write.key = request.as_ref().map(|request| request.key.clone());
@@ -259,6 +238,7 @@ impl Writes {
         let request = self.pending.remove(&number);
         if request.is_some_and(|request| self.counts(request.at)) {
             *self.rejections.entry(reason).or_default() += 1;
+            self.untracked.add(WriteOutcome::Rejected, 1);
         }
     }
 
@@ -272,14 +252,14 @@ impl Writes {
         self.offered_count
     }
 
-    /// The number of counted writes that nodes rejected.
-    pub(crate) fn count_rejected(&self) -> u64 {
-        self.rejections.values().sum()
+    /// Records a write of the measured phase that the load generator skipped.
+    pub(crate) fn record_drop(&mut self) {
+        self.untracked.add(WriteOutcome::Dropped, 1);
     }
 
-    /// The number of counted writes that nodes have neither issued nor rejected.
-    pub(crate) fn count_unissued(&self) -> u64 {
-        self.unissued + self.pending().count() as u64
+    /// The outcomes of the counted writes that are neither [pending](Self::pending) nor ever visited.
+    pub(crate) const fn untracked(&self) -> &OutcomeCounts<WriteOutcome> {
+        &self.untracked
     }
 
     /// Counted writes that have been neither issued nor rejected yet.
@@ -289,7 +269,8 @@ impl Writes {
 
     /// Marks the pending writes of a node that went down as unissued.
     pub(crate) fn record_down(&mut self, node: NodeId) {
-        self.unissued += self.pending().filter(|request| request.writer == node).count() as u64;
+        let unissued = self.pending().filter(|request| request.writer == node).count();
+        self.untracked.add(WriteOutcome::Unissued, unissued as u64);
         self.pending.retain(|_, request| request.writer != node);
     }
 
@@ -394,11 +375,11 @@ impl Writes {
     }
 
     /// Forgets these writes, and those that no metric needs. `finished` is in the order of
-    /// [`all_since`](Self::all_since).
-    pub(crate) fn forget(&mut self, finished: &[Dot], now: Time) {
-        for &dot in finished.iter().rev() {
-            let scheduled = self.open.remove(&dot).and_then(|write| write.scheduled_at);
-            let is_inspected = self.are_ordered() && scheduled.is_some_and(|at| self.counts(at));
+    /// [`all_since`](Self::all_since), and says whether each one
+    /// [awaits the inspection](WriteCoverage::awaits_inspection).
+    pub(crate) fn forget(&mut self, finished: &[(Dot, bool)], now: Time) {
+        for &(dot, is_inspected) in finished.iter().rev() {
+            self.open.remove(&dot);
             self.forgotten.entry(dot.writer).or_default().add(dot.counter, is_inspected);
         }
 
@@ -424,11 +405,30 @@ impl Writes {
             && !self.open.contains_key(&dot)
     }
 
-    /// Counts the forgotten writes that the final inspection found missing at a live node. Applies to ordered
-    /// logs only.
-    pub(crate) fn count_forgotten_missing(&self, receivers: &Receivers) -> u64 {
-        let writers = self.forgotten.iter().filter(|(writer, _)| !self.left_at.contains_key(writer));
-        writers.map(|(&writer, writes)| writes.count_missing(receivers.is_always_up(writer))).sum()
+    /// The outcomes of the forgotten writes that [awaited the inspection](WriteCoverage::awaits_inspection).
+    pub(crate) fn forgotten_outcomes(&self, receivers: &Receivers) -> OutcomeCounts<WriteOutcome> {
+        let has_survivor = receivers.all().iter().any(|receiver| receivers.is_always_up(receiver.node));
+        let mut outcomes = OutcomeCounts::default();
+        for (&writer, writes) in &self.forgotten {
+            let stored = writes.count_stored();
+            if self.left_at.contains_key(&writer) {
+                outcomes.add(WriteOutcome::Delivered, stored.by_all + stored.by_some + stored.by_none);
+                continue;
+            }
+
+            let if_gone = if receivers.is_always_up(writer) {
+                WriteOutcome::Undelivered
+            } else if has_survivor || self.expire_on_restart {
+                // The nodes had them, and dropped them along with their writer.
+                WriteOutcome::Delivered
+            } else {
+                WriteOutcome::Lost
+            };
+            outcomes.add(WriteOutcome::Delivered, stored.by_all);
+            outcomes.add(WriteOutcome::Undelivered, stored.by_some);
+            outcomes.add(if_gone, stored.by_none);
+        }
+        outcomes
     }
 
     /// Whether every counted write was issued and has reached all live nodes.
@@ -497,14 +497,14 @@ impl Writes {
         is_selected: impl Fn(NodeId) -> bool,
         mut check: impl FnMut(&WriteCoverage<'_>) -> bool,
     ) -> bool {
-        let mut spread =
-            Spread { received_at: vec![None; receivers.all().len()], delivered_generation: None };
+        let mut spread = Spread::new(receivers);
         let mut reported = vec![false; receivers.all().len()];
         let mut writer = None;
         let mut overwrites = BTreeMap::new();
 
         let writes = self.open.iter().rev().filter(|(dot, _)| is_selected(dot.writer));
-        for (&dot, write) in writes.filter(|(_, write)| write.scheduled_at.is_none_or(|at| at >= start)) {
+        for (&dot, write) in writes.filter(|(_, write)| write.scheduled_at.is_none() || write.due_at >= start)
+        {
             match self.model {
                 DeliveryModel::Log if writer.replace(dot.writer) == Some(dot.writer) => {}
                 DeliveryModel::Log | DeliveryModel::Broadcast => spread.clear(),
@@ -514,27 +514,21 @@ impl Writes {
                 },
             }
 
-            let generation = write.scheduled_at.and_then(|at| receivers.index(dot.writer, at));
-            if write.count > 0 {
-                spread.delivered_generation = generation.or(spread.delivered_generation);
-            }
             spread.add(dot.writer, write, receivers, &mut reported);
             if self.model == DeliveryModel::Store && write.key.is_some() {
                 overwrites.insert((dot.writer, &write.key), spread.clone());
             }
 
-            let Some(scheduled) = write.scheduled_at.filter(|&at| at < self.counted_period.end) else {
-                continue;
-            };
-            if self.ignored_nodes.contains(dot.writer) {
+            let Some(scheduled) = write.scheduled_at else { continue };
+            if write.due_at >= self.counted_period.end || self.ignored_nodes.contains(dot.writer) {
                 continue;
             }
 
             let reach = WriteCoverage {
                 dot,
                 scheduled_at: scheduled,
-                is_writer_up: generation.is_some_and(|index| receivers.all()[index].is_still_up()),
-                has_left_writer: spread.delivered_generation == generation,
+                writer_down_at: spread.writer_down_at,
+                holders: &spread.holders,
                 write,
                 writes: self,
                 received_at: &spread.received_at,

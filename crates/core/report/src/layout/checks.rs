@@ -29,7 +29,8 @@ pub(super) fn checks(summary: &Summary) -> Vec<Notice> {
         // Checksums vouch for each delivery, but don't show which keys a library's nodes end up with.
         passed.push(if is_zero(metric::LOST_KEYS) { "replicas equal" } else { "checksums match" }.to_owned());
     }
-    if is_intact && is_zero(metric::UNDELIVERED) && total(&rows, metric::WRITES) > 0 {
+    let has_all_writes = is_zero(metric::UNDELIVERED) && is_zero(metric::LOST_WRITES);
+    if is_intact && has_all_writes && total(&rows, metric::WRITES) > 0 {
         passed.push("no lost writes".to_owned());
     }
     if is_zero(metric::FALSE_POSITIVES) {
@@ -40,7 +41,11 @@ pub(super) fn checks(summary: &Summary) -> Vec<Notice> {
         first.insert_str(0, "in the steps that passed: ");
     }
 
-    let mut lines = vec![Notice::new(Tone::Bad, failed), Notice::new(Tone::Good, passed.join(", "))];
+    let mut lines = vec![
+        Notice::new(Tone::Bad, failed),
+        Notice::new(Tone::Warning, lost_writes(&rows)),
+        Notice::new(Tone::Good, passed.join(", ")),
+    ];
     let writing = rows.iter().filter(|row| row.samples.writes > 0);
     for reason in distinct(writing.clone().filter_map(|row| row.not_checked)) {
         let affected = writing.clone().filter(|row| row.not_checked == Some(reason));
@@ -51,6 +56,23 @@ pub(super) fn checks(summary: &Summary) -> Vec<Notice> {
     }
     lines.retain(|line| !line.text.is_empty());
     lines
+}
+
+/// Any asynchronous protocol can lose these, so they aren't among the errors.
+fn lost_writes(rows: &[&Row]) -> String {
+    let text = match total(rows, metric::LOST_WRITES) {
+        0 => return String::new(),
+        1 => "1 write was lost with the nodes that held it".to_owned(),
+        count => format!("{} writes were lost with the nodes that held them", units::count(count)),
+    };
+
+    let affected: Vec<_> = rows.iter().filter(|row| row.metrics.count(metric::LOST_WRITES) > 0).collect();
+    let names = distinct(affected.iter().map(|row| row.variant.clone()));
+    match affected.len() {
+        1 if rows.iter().all(|row| row.variant == names[0]) => text,
+        1 => format!("{text} ({})", names[0]),
+        count => format!("{text} (the total of {count} rows)"),
+    }
 }
 
 fn total(rows: &[&Row], metric: Metric) -> u64 {

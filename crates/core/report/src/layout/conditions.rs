@@ -9,7 +9,7 @@ use rumormill_results::{
     text::list,
     units,
 };
-use rumormill_scenario::{MAX_REAL_FULL_STATE_NODES, Setting, key, presets};
+use rumormill_scenario::{MAX_REAL_FULL_STATE_NODES, PlannedFault, Setting, key, presets};
 
 use super::{Fact, load};
 
@@ -52,9 +52,7 @@ pub(super) fn describe(summary: &Summary) -> Vec<Fact> {
 
     if !matches!(summary.kind, SummaryKind::Load(_)) {
         facts.extend(runs(summary).map(|text| Fact::new("runs", text)));
-        if summary.rows.iter().any(omits_detection) {
-            facts.push(Fact::new("crashes", "none, so detection wasn't measured (see phases.crash_round)"));
-        }
+        facts.extend(untimed_outages(&summary.rows).map(|text| Fact::new("crashes", text)));
     } else {
         facts.push(Fact::new("to pass", load::criteria(summary)));
     }
@@ -83,10 +81,29 @@ fn depends_on_age(summary: &Summary) -> bool {
         || !is_built_in && settings.any(|setting| setting.key == key::AGE.path)
 }
 
+/// Says which outages have no detection latency, or that there were none to time.
+fn untimed_outages(rows: &[Row]) -> Option<String> {
+    let mut parts = Vec::new();
+    if rows.iter().any(omits_detection) {
+        parts.push("none, so detection wasn't measured (see phases.crash_round)".to_owned());
+    }
+
+    let samples = rows.iter().map(|row| row.samples).filter(|samples| samples.runs > 0);
+    let short =
+        counted(samples.clone().map(|samples| samples.short_restarts), "restart was", "restarts were");
+    let limit = time(PlannedFault::MIN_LONG_RESTART.as_secs_f64());
+    parts.extend(short.map(|short| format!("{short} too short to time (under {limit})")));
+
+    let early = counted(samples.map(|samples| samples.early_crashes), "crash", "crashes");
+    parts.extend(early.map(|early| format!("{early} came too soon after a join or restart to time")));
+    (!parts.is_empty()).then(|| parts.join("; "))
+}
+
 /// Whether the nodes report crashes, but the scenario has neither its own nor a crash round.
 fn omits_detection(row: &Row) -> bool {
     row.cluster().is_some_and(|cluster| cluster.omits_crash_round)
         && row.metrics.number(metric::FAILURES) == Some(0.0)
+        && row.samples.early_crashes == 0
 }
 
 /// The cluster, network and workload of these rows, plus their faults, common settings and models if they

@@ -26,8 +26,11 @@ pub(super) const ERRORS: [(Metric, [&str; 2]); 12] = [
     (metric::FALSE_POSITIVES, ["false", "positives"]),
 ];
 
+const LOST_WRITES: (Metric, [&str; 2]) = (metric::LOST_WRITES, ["lost", "writes"]);
+
 /// What only some scenarios measure.
-const EXTRAS: [(Metric, [&str; 2]); 18] = [
+const EXTRAS: [(Metric, [&str; 2]); 19] = [
+    (metric::UNNOTICED_RESTARTS, ["unnoticed", "restarts"]),
     (metric::CPU_PER_NODE, ["CPU per", "node per s"]),
     (metric::MEMORY_PER_NODE, ["memory", "per node"]),
     (metric::CATCH_UP, ["catch-up", "time p50"]),
@@ -70,7 +73,7 @@ pub(crate) fn featured(summary: &Summary) -> Vec<Metric> {
     metrics.extend(MAIN_HISTOGRAMS);
     metrics.extend(with_threshold(summary));
 
-    let errors = if summary.rows.len() > 1 { &ERRORS[..] } else { &[] };
+    let errors = if summary.rows.len() > 1 { [&ERRORS[..], &[LOST_WRITES]].concat() } else { Vec::new() };
     let others = errors.iter().chain(&EXTRAS).map(|(metric, _)| *metric);
     metrics.extend(others.filter(|&metric| is_noteworthy(summary, metric)));
     distinct(metrics.into_iter().filter(|&metric| summary.has(metric)))
@@ -100,7 +103,7 @@ pub(super) fn is_noteworthy(summary: &Summary, metric: Metric) -> bool {
 
 /// The two lines above a metric's column.
 pub(super) fn heading(metric: Metric) -> [&'static str; 2] {
-    match (metric, ERRORS.iter().chain(&EXTRAS).find(|(known, _)| *known == metric)) {
+    match (metric, ERRORS.iter().chain(&[LOST_WRITES]).chain(&EXTRAS).find(|(known, _)| *known == metric)) {
         (_, Some((_, heading))) => *heading,
         (metric::BANDWIDTH, _) => ["bandwidth", "sent per node"],
         (metric::OFFERED | metric::DELIVERED, _) => [metric.base_name, "writes/s"],

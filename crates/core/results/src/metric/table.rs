@@ -109,10 +109,12 @@ metrics! {
             => Shift at Mean, TTest at P99;
         /// Undelivered writes
         UNDELIVERED = "undelivered", Count, Scalar, Lower, Sum, Main needs WRITES => Safety;
+        /// Writes lost with the nodes that held them
+        LOST_WRITES = "lost-writes", Count, Scalar, Lower, Sum, Main needs WRITES;
         /// Deliveries missed by new nodes
         UNDELIVERED_NEW = "undelivered-new", Count, Scalar, Lower, Sum, Listed needs WRITES;
         /// Deliveries later lost
-        DISAPPEARED = "disappeared", Count, Scalar, Lower, Sum, Listed needs LOST_WRITES => Safety;
+        DISAPPEARED = "disappeared", Count, Scalar, Lower, Sum, Listed needs DISAPPEARANCES => Safety;
         /// Rejected writes
         REJECTED_WRITES = "rejected-writes", Count, Scalar, Lower, Sum, Listed needs WRITES => TTest;
         /// Unissued writes
@@ -156,6 +158,8 @@ metrics! {
             needs DEATHS;
         /// Undetected crashes
         UNDETECTED = "undetected", Count, Scalar, Lower, Sum, Main needs DEATHS => TTest;
+        /// Long restarts that some node never noticed
+        UNNOTICED_RESTARTS = "unnoticed-restarts", Count, Scalar, Lower, Sum, Listed needs DEATHS => TTest;
         /// Partition detection, all views
         PARTITION = "partition", Seconds, Scalar, Lower, Max, Listed needs DEATHS;
         /// False suspicions

@@ -2,7 +2,9 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use rumormill_scenario::{BackendKind, Boot, Case, Clock, FaultKind, Scenario, Setting, Trace, key};
+use rumormill_scenario::{
+    BackendKind, Boot, Case, Clock, FaultKind, PlannedFault, Scenario, Setting, Trace, key,
+};
 use serde::{Deserialize, Serialize};
 
 use crate::{format::distinct, redact_setting};
@@ -62,6 +64,9 @@ pub struct Conditions {
     /// The number of nodes that joined, left or were targeted by each fault kind. A node counts once per
     /// fault.
     pub faults: BTreeMap<String, u64>,
+    /// Whether some restarts last long enough to count as crashes.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub has_long_restarts: bool,
     /// Whether faults, churn or a trace took the place of the crash round.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub omits_crash_round: bool,
@@ -257,6 +262,7 @@ impl Conditions {
             },
             trace: workload.trace.as_ref().map(|trace| TraceStats::new(trace, phases.measure)),
             measured_seconds: phases.measure.as_secs_f64(),
+            has_long_restarts: plan.faults.iter().any(PlannedFault::is_long_restart),
             omits_crash_round: !phases.crash_round && !case.has_crash_round_by_default(),
             ..Self::default()
         };

@@ -6,7 +6,10 @@ use derive_more::Display;
 use rumormill_scenario::FaultKind;
 use serde::{Deserialize, Serialize};
 
-use crate::{Anomaly, FleetResult, Metrics, QueueDepths, TransportCounts, text::list};
+use crate::{
+    Anomaly, FleetResult, Metrics, OutageOutcome, OutcomeCounts, QueueDepths, TransportCounts, WriteOutcome,
+    text::list,
+};
 
 /// The breakdowns and counters that explain a run's metrics. They cover the measured phase unless stated
 /// otherwise.
@@ -16,6 +19,10 @@ use crate::{Anomaly, FleetResult, Metrics, QueueDepths, TransportCounts, text::l
 pub struct Details {
     /// The faults that began, in order of time.
     pub faults: Vec<FaultReport>,
+    /// What became of the scheduled writes.
+    pub writes: OutcomeCounts<WriteOutcome>,
+    /// What came of the crashes, restarts and leaves, including those of the crash round.
+    pub outages: OutcomeCounts<OutageOutcome>,
     /// The stages that began.
     pub stages: Vec<StageResult>,
     /// The zones by name.

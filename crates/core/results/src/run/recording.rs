@@ -28,6 +28,8 @@ pub struct ConvergenceWindow {
     pub writes: u64,
     /// The mean fraction of live nodes that these writes reached.
     pub reliability: f64,
+    /// How many of them missed a receiver, apart from those that were lost with the nodes that held them.
+    pub undelivered_writes: u64,
     /// `duplicates` in the enclosing tenth of the phase.
     pub duplicates_per_write: Option<f64>,
     /// `control-messages` in the enclosing tenth of the phase.

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Metric, MetricGroup, Run, Statistic, metric};
+use crate::{Metric, MetricGroup, OutageOutcome, Run, Statistic, metric};
 
 /// A p99 is unreliable with fewer samples than this, because fewer than ten would exceed it.
 const MIN_P99_SAMPLES: u64 = 1_000;
@@ -22,6 +22,10 @@ pub struct Samples {
     pub writes: u64,
     /// Crashed nodes.
     pub crashes: u64,
+    /// Restarts that were too short to count as crashes.
+    pub short_restarts: u64,
+    /// Crashes without a latency, because some nodes didn't know yet that the node was up.
+    pub early_crashes: u64,
     /// The time in which false positives were counted, summed over the live nodes.
     pub observed_node_seconds: u64,
     /// The writes that have a convergence latency, or a lower bound for it.
@@ -38,6 +42,8 @@ impl Samples {
             (&mut self.node_seconds, run.samples(metric::BANDWIDTH).total()),
             (&mut self.writes, run.metrics.count(metric::WRITES)),
             (&mut self.crashes, run.metrics.count(metric::FAILURES)),
+            (&mut self.short_restarts, run.details.outages.count(OutageOutcome::TooShort)),
+            (&mut self.early_crashes, run.details.outages.count(OutageOutcome::TooEarly)),
             (&mut self.observed_node_seconds, run.details.observed_node_seconds),
             (&mut self.timed_writes, run.samples(metric::CONVERGENCE).total()),
             (&mut self.deliveries, run.samples(metric::DELIVERY).total()),

@@ -74,14 +74,19 @@ impl WriteSpread {
         self.over_time.add(reach.scheduled_at, deliveries.times.len() as f64 / awaited as f64);
     }
 
-    /// Builds the result and saves the full distributions in `histograms`.
-    pub(super) fn report(mut self, run: &mut Run) {
+    /// Adds a measured write that no live node can get anymore.
+    pub(super) fn add_lost(&mut self, scheduled_at: Time) {
+        self.over_time.add_lost(scheduled_at);
+    }
+
+    /// Sets the metrics. `lost_later` writes had reached every node when they were added, but didn't survive.
+    pub(super) fn report(mut self, lost_later: u64, run: &mut Run) {
         self.latencies_us.add_to(&mut self.pairs.observed);
         run.set_distribution(metric::DELIVERY, self.pairs);
         run.set_distribution(metric::TIME_TO_99PCT, self.reach_99);
         run.set_distribution(metric::CONVERGENCE, self.reach_all);
 
-        run.metrics.set_optional(metric::RELIABILITY, self.over_time.reliability());
+        run.metrics.set_optional(metric::RELIABILITY, self.over_time.reliability(lost_later));
         run.recording.windows = self.over_time.report();
         self.by_zone.report_writes(run);
     }

@@ -2,49 +2,113 @@
 //!
 //! The *observers* of a crash are the nodes that are up when it happens, except those that go down before noticing.
 
-use std::{collections::BTreeMap, ops::Range, time::Duration};
+use std::{collections::BTreeMap, ops::Range};
 
 use rumormill_protocol::{NodeId, NodeSet, Time};
-use rumormill_results::{CensoredHistogram, Histograms, Run, metric};
+use rumormill_results::{OutageOutcome, OutcomeCounts};
 
+use super::latencies::{Crash, DetectionLatencies};
 use crate::{
-    collector::zone_times::ZoneTimes,
-    truth::{Generations, Pair, ZoneMap},
+    collector::{Departure, DepartureKind, zone_times::ZoneTimes},
+    truth::{Generations, GroundTruth, Pair, ZoneMap},
 };
 
-const NEVER: Time = Time(u64::MAX);
-
-/// Tracks failures and the nodes that detect them. Stores at most one entry for each pair of nodes.
-#[derive(Debug, Default)]
+/// Tracks outages and the nodes that detect them. Stores at most one entry for each pair of nodes.
+#[derive(Debug)]
 pub(super) struct Failures {
+    /// The crashes of the nodes that are still down.
     crashes: BTreeMap<NodeId, Crash>,
-    /// Crashes of nodes whose join or restart was still spreading. Some observers have nothing to detect, so these
+    /// The same for nodes whose join or restart was still spreading. Some observers have nothing to detect, so these
     /// have no latency, but they can be missed.
     early_crashes: BTreeMap<NodeId, Crash>,
     /// For each node that has joined or restarted, the members that it considers alive. It has nothing to notice
     /// about the others.
     known_members: BTreeMap<NodeId, NodeSet>,
-    /// The latencies of an earlier phase.
-    pub(super) earlier: Histograms,
+    /// For each member, the always-up nodes that consider it dead or gone.
+    seen_down_by: BTreeMap<NodeId, NodeSet>,
+    /// The outages whose outcome is final.
+    pub(super) ended: OutageTotals,
+    pub(super) first_crash_at: Option<Time>,
 }
 
-#[derive(Debug, Default)]
-struct Crash {
-    at: Time,
-    suspected_at: Option<Time>,
-    /// When each observer first declared the node dead, or [`NEVER`].
-    declared_dead_at: Vec<Time>,
-    /// Whether an observer did not consider the crashed node dead at the end.
-    is_missed: bool,
+#[derive(Clone, Debug)]
+pub(super) struct OutageTotals {
+    pub(super) outcomes: OutcomeCounts<OutageOutcome>,
+    /// The number of outages that have a latency or a lower bound for it.
+    pub(super) timed: u64,
+    pub(super) latencies: DetectionLatencies,
+    pub(super) by_zone: ZoneTimes,
+    /// For each detected crash, the time from the crash to its last detection.
+    detection_times: Vec<Range<Time>>,
 }
 
 impl Failures {
-    pub(super) fn record_crash(&mut self, node: NodeId, at: Time) {
-        self.crashes.entry(node).or_insert(Crash { at, ..Crash::default() });
+    pub(super) fn new(zones: &ZoneMap) -> Self {
+        Self {
+            crashes: BTreeMap::new(),
+            early_crashes: BTreeMap::new(),
+            known_members: BTreeMap::new(),
+            seen_down_by: BTreeMap::new(),
+            ended: OutageTotals {
+                outcomes: OutcomeCounts::default(),
+                timed: 0,
+                latencies: DetectionLatencies::default(),
+                by_zone: ZoneTimes::new(zones),
+                detection_times: Vec::new(),
+            },
+            first_crash_at: None,
+        }
     }
 
-    pub(super) fn record_early_crash(&mut self, node: NodeId, at: Time) {
-        self.early_crashes.insert(node, Crash { at, ..Crash::default() });
+    pub(super) fn record_down(&mut self, at: Time, departure: &Departure, generations: &Generations) {
+        self.known_members.remove(&departure.node);
+        match departure.kind {
+            DepartureKind::Crash | DepartureKind::LongRestart => {
+                self.record_crash(at, departure, generations);
+            }
+            DepartureKind::ShortRestart => self.ended.outcomes.add(OutageOutcome::TooShort, 1),
+            DepartureKind::Leave | DepartureKind::GracefulRestart => {
+                self.ended.outcomes.add(OutageOutcome::Left, 1);
+            }
+        }
+    }
+
+    /// Records a crash. Existing suspicions and false positives about the node become instant detections.
+    fn record_crash(&mut self, at: Time, departure: &Departure, generations: &Generations) {
+        let member = departure.node;
+        if !self.is_known_to_be_up(member, generations) {
+            self.early_crashes.insert(member, Crash::new(at));
+            return;
+        }
+
+        self.first_crash_at.get_or_insert(at);
+        self.crashes.entry(member).or_insert(Crash::new(at));
+        if departure.was_suspected || !departure.declared_dead_by.is_empty() {
+            self.record_suspicion(at, member);
+        }
+        for &observer in &departure.declared_dead_by {
+            self.record_declared_dead(at, Pair { observer, member }, generations);
+        }
+    }
+
+    /// Whether every observer has either heard of a member's latest start, or never noticed that it was down.
+    fn is_known_to_be_up(&self, member: NodeId, generations: &Generations) -> bool {
+        let is_new = generations.joined_at(member).is_some() && generations.join_known_at(member).is_none();
+        let seen_down_by = self.seen_down_by.get(&member);
+        generations
+            .unaware_observers(member)
+            .all(|observer| !is_new && seen_down_by.is_none_or(|nodes| !nodes.contains(observer)))
+    }
+
+    /// Ends the outage of a node that has come back.
+    pub(super) fn record_up(&mut self, at: Time, node: NodeId, truth: &GroundTruth) {
+        if self.early_crashes.remove(&node).is_some() {
+            self.ended.outcomes.add(OutageOutcome::TooEarly, 1);
+        }
+        if let Some(crash) = self.crashes.remove(&node) {
+            let awaited: Vec<_> = self.awaited(node, &crash, &truth.generations).collect();
+            self.ended.add(node, &crash, &awaited, at, truth);
+        }
     }
 
     pub(super) fn is_early(&self, member: NodeId) -> bool {
@@ -57,13 +121,16 @@ impl Failures {
         }
     }
 
-    pub(super) fn record_belief(&mut self, Pair { observer, member }: Pair, is_alive: bool) {
-        let known = self.known_members.entry(observer).or_default();
-        if is_alive { known.insert(member) } else { known.remove(member) }
-    }
-
-    pub(super) fn record_down(&mut self, node: NodeId) {
-        self.known_members.remove(&node);
+    pub(super) fn record_belief(&mut self, pair: Pair, is_alive: bool, generations: &Generations) {
+        let Pair { observer, member } = pair;
+        if !generations.is_always_up(observer) {
+            let known = self.known_members.entry(observer).or_default();
+            if is_alive { known.insert(member) } else { known.remove(member) }
+        } else if !is_alive {
+            self.seen_down_by.entry(member).or_default().insert(observer);
+        } else if let Some(observers) = self.seen_down_by.get_mut(&member) {
+            observers.remove(observer);
+        }
     }
 
     /// Whether a node has been up ever since the member crashed.
@@ -77,19 +144,13 @@ impl Failures {
         if self.is_witness(pair, generations)
             && let Some(crash) = self.crashes.get_mut(&member)
         {
-            if crash.declared_dead_at.len() <= observer.index() {
-                crash.declared_dead_at.resize(observer.index() + 1, NEVER);
-            }
-            let first = &mut crash.declared_dead_at[observer.index()];
-            *first = at.min(*first);
+            crash.record_declaration(observer, at);
         }
     }
 
     /// Whether an observer has declared this node dead.
     pub(super) fn has_declared_dead(&self, observer: NodeId, member: NodeId) -> bool {
-        let declared_dead_at =
-            self.crashes.get(&member).and_then(|crash| crash.declared_dead_at.get(observer.index()));
-        declared_dead_at.is_some_and(|&at| at != NEVER)
+        self.crashes.get(&member).is_some_and(|crash| crash.is_declared_by(observer))
     }
 
     /// Marks a crash as missed because an observer does not consider the node dead at the end. Returns the
@@ -100,115 +161,84 @@ impl Failures {
         Some(crash.at)
     }
 
-    pub(super) fn count(&self) -> u64 {
-        self.crashes.len() as u64
-    }
-
     /// The observers that have yet to notice this member's crash.
-    fn awaited(&self, member: NodeId, generations: &Generations) -> impl Iterator<Item = NodeId> {
-        let declared = &self.crashes[&member].declared_dead_at;
-        let silent =
-            generations.ids().filter(|node| declared.get(node.index()).is_none_or(|&at| at == NEVER));
+    fn awaited(
+        &self,
+        member: NodeId,
+        crash: &Crash,
+        generations: &Generations,
+    ) -> impl Iterator<Item = NodeId> {
+        let silent = generations.ids().filter(|&node| !crash.is_declared_by(node));
         silent.filter(move |&observer| {
             let knows_member = self.known_members.get(&observer).is_some_and(|known| known.contains(member));
             generations.is_always_up(observer)
-                || knows_member && self.is_witness(Pair { observer, member }, generations)
+                || knows_member
+                    && generations.generation_began_at(observer).is_some_and(|since| since <= crash.at)
         })
     }
 
     /// Whether all observers have declared all failed nodes dead.
     pub(super) fn is_settled(&self, generations: &Generations) -> bool {
-        self.crashes.keys().all(|&member| self.awaited(member, generations).next().is_none())
+        self.crashes.iter().all(|(&member, crash)| self.awaited(member, crash, generations).next().is_none())
     }
 
     /// For each failure that all observers know, the time from the crash to its last detection.
     pub(super) fn detection_times(&self, generations: &Generations) -> Vec<Range<Time>> {
-        let known =
-            self.crashes.iter().filter(|(member, _)| self.awaited(**member, generations).next().is_none());
-        known.filter_map(|(_, crash)| Some(crash.at..crash.declarations().map(|(_, at)| at).max()?)).collect()
-    }
-
-    pub(super) fn first_crash_at(&self) -> Option<Time> {
-        self.crashes.values().map(|crash| crash.at).min()
-    }
-
-    /// The detection times by zone, for a run that ended at `end`.
-    pub(super) fn by_zone(&self, end: Time, generations: &Generations, zones: &ZoneMap) -> ZoneTimes {
-        let mut times = ZoneTimes::new(zones);
-        if zones.names().is_empty() {
-            return times;
-        }
-
+        let mut times = self.ended.detection_times.clone();
         for (&member, crash) in &self.crashes {
-            let noticed = crash.declarations().map(|(observer, at)| (observer, Some(at - crash.at)));
-            for (observer, latency) in
-                noticed.chain(self.awaited(member, generations).map(|node| (node, None)))
-            {
-                times.add(member, observer, latency, end - crash.at);
-            }
+            let detected_at = crash.detected_at(self.awaited(member, crash, generations).take(1).count());
+            times.extend(detected_at.map(|at| crash.at..at));
         }
         times
     }
 
-    /// Computes the metrics about real failures in a run that ended at `end`.
-    pub(super) fn report(&self, end: Time, generations: &Generations, run: &mut Run) {
-        let earlier = |metric| CensoredHistogram::from(self.earlier.get(metric).cloned().unwrap_or_default());
-        let mut first_suspect = earlier(metric::FIRST_SUSPECT);
-        let mut first_dead = earlier(metric::FIRST_DEAD);
-        let mut all_dead = earlier(metric::DETECTION);
-        let mut pairs = earlier(metric::DETECTION_PER_OBSERVER);
-
+    /// The totals over all outages of a run that ended at `end`.
+    pub(super) fn totals(&self, end: Time, truth: &GroundTruth) -> OutageTotals {
+        let mut totals = self.ended.clone();
         for (&member, crash) in &self.crashes {
-            let mut declarations: Vec<Time> = crash.declarations().map(|(_, at)| at).collect();
-            declarations.sort_unstable();
-            let observer_count = declarations.len() + self.awaited(member, generations).count();
-
-            let waited = end - crash.at;
-            let first_dead_at = declarations.first();
-            match crash.suspected_at {
-                Some(at) => first_suspect.record_observed(at - crash.at),
-                None if first_dead_at.is_none() && observer_count > 0 => {
-                    first_suspect.record_censored(waited);
-                }
-                // Some detectors declare nodes dead without suspecting them first.
-                None => {}
-            }
-            match first_dead_at {
-                Some(&at) => first_dead.record_observed(at - crash.at),
-                None if observer_count > 0 => first_dead.record_censored(waited),
-                None => {}
-            }
-
-            for &at in &declarations {
-                pairs.record_observed(at - crash.at);
-            }
-            for _ in declarations.len()..observer_count {
-                pairs.record_censored(waited);
-            }
-
-            // A detection doesn't count if the observer later reverted it.
-            let is_known_to_all = declarations.len() == observer_count && !crash.is_missed;
-            let all_dead_at = if is_known_to_all { declarations.last() } else { None };
-            match all_dead_at {
-                Some(&at) => all_dead.record_observed(at - crash.at),
-                None if observer_count > 0 || crash.is_missed => all_dead.record_censored(waited),
-                // Every observer went down first, so detection could have taken any time.
-                None => all_dead.record_censored(Duration::ZERO),
-            }
+            let awaited: Vec<_> = self.awaited(member, crash, &truth.generations).collect();
+            totals.add(member, crash, &awaited, end, truth);
         }
-
-        run.set_distribution(metric::FIRST_SUSPECT, first_suspect);
-        run.set_distribution(metric::FIRST_DEAD, first_dead);
-        run.set_distribution(metric::DETECTION, all_dead);
-        run.set_distribution(metric::DETECTION_PER_OBSERVER, pairs);
-        let all = self.crashes.values().chain(self.early_crashes.values());
-        run.metrics.set(metric::UNDETECTED, all.filter(|crash| crash.is_missed).count() as u64);
+        for crash in self.early_crashes.values() {
+            let outcome = if truth.has_partial_views {
+                OutageOutcome::Unobserved
+            } else if crash.is_missed {
+                OutageOutcome::Undetected
+            } else {
+                OutageOutcome::TooEarly
+            };
+            totals.outcomes.add(outcome, 1);
+        }
+        totals
     }
 }
 
-impl Crash {
-    /// The observers that have declared the crashed node dead, and when.
-    fn declarations(&self) -> impl Iterator<Item = (NodeId, Time)> {
-        (0..).map(NodeId).zip(self.declared_dead_at.iter().copied()).filter(|&(_, at)| at != NEVER)
+impl OutageTotals {
+    /// Adds a crash that the `awaited` observers hadn't noticed by `end`, when the member returned or the run ended.
+    fn add(&mut self, member: NodeId, crash: &Crash, awaited: &[NodeId], end: Time, truth: &GroundTruth) {
+        self.timed += 1;
+        if truth.has_partial_views {
+            self.outcomes.add(OutageOutcome::Unobserved, 1);
+            return;
+        }
+
+        let detected_at = crash.detected_at(awaited.len());
+        let outcome = match detected_at {
+            Some(_) => OutageOutcome::Detected,
+            None if crash.is_missed => OutageOutcome::Undetected,
+            None if !awaited.is_empty() && truth.generations.is_up_now(member) => OutageOutcome::Returned,
+            None => OutageOutcome::Unobserved,
+        };
+        self.outcomes.add(outcome, 1);
+        self.detection_times.extend(detected_at.map(|at| crash.at..at));
+
+        let waited = end - crash.at;
+        self.latencies.add(crash, awaited.len(), waited);
+        for (observer, at) in crash.declarations() {
+            self.by_zone.add(member, observer, Some(at - crash.at), waited);
+        }
+        for &observer in awaited {
+            self.by_zone.add(member, observer, None, waited);
+        }
     }
 }

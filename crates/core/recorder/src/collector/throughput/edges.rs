@@ -36,7 +36,7 @@ pub(super) struct Edges {
 impl Edges {
     /// Adds a write of the warm-up or the measured phase.
     pub(super) fn add(&mut self, reach: &WriteCoverage<'_>, measured: &Range<Time>) {
-        if reach.was_lost_with_writer() {
+        if reach.has_died_out() {
             return;
         }
 

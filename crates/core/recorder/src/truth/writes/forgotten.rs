@@ -14,6 +14,13 @@ pub(super) struct ForgottenWrites {
     versions: Option<RangeInclusive<u64>>,
 }
 
+/// Numbers of writes, by how many of the live nodes store them.
+pub(super) struct StoredWrites {
+    pub(super) by_all: u64,
+    pub(super) by_some: u64,
+    pub(super) by_none: u64,
+}
+
 impl ForgottenWrites {
     pub(super) const fn last(&self) -> u64 {
         self.last
@@ -37,12 +44,13 @@ impl ForgottenWrites {
         self.versions = Some(lowest.min(version)..=highest.max(version));
     }
 
-    /// The number of writes that a live node was missing at the end. If the writer went down, writes that no
-    /// node had do not count.
-    pub(super) fn count_missing(&self, is_writer_always_up: bool) -> u64 {
-        let Some(versions) = &self.versions else { return 0 };
-        let highest = if is_writer_always_up { u64::MAX } else { *versions.end() };
-        self.count_at_most(highest) - self.count_at_most(*versions.start())
+    /// Groups the inspected writes by who had them at the end. If the run was cut off before the inspection, their
+    /// deliveries are taken at face value.
+    pub(super) fn count_stored(&self) -> StoredWrites {
+        let versions = self.versions.clone().unwrap_or(u64::MAX..=u64::MAX);
+        let by_all = self.count_at_most(*versions.start());
+        let by_any = self.count_at_most(*versions.end());
+        StoredWrites { by_all, by_some: by_any - by_all, by_none: self.count_at_most(u64::MAX) - by_any }
     }
 
     /// The number of inspected writes up to this counter.

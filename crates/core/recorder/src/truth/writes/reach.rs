@@ -2,20 +2,21 @@
 
 use std::cell::OnceCell;
 
+use fixedbitset::FixedBitSet;
 use rumormill_protocol::{Dot, NodeId, Time};
 
 use super::{DeliveryModel, MAX_WAIT, MIN_WAIT, OpenWrite, Writes};
-use crate::truth::{GroundTruth, Receiver, Receivers};
+use crate::truth::{Receiver, Receivers};
 
 /// How far a write has spread.
 #[derive(Debug)]
 pub(crate) struct WriteCoverage<'a> {
     pub(crate) dot: Dot,
     pub(crate) scheduled_at: Time,
-    /// Whether the writer has been up since the write.
-    pub(super) is_writer_up: bool,
-    /// Whether another node has reported this write, or a later one from before the writer's next restart.
-    pub(super) has_left_writer: bool,
+    /// When the writer next went down, or [`Receiver::NEVER`].
+    pub(super) writer_down_at: Time,
+    /// See [`Spread::holders`](super::Spread::holders).
+    pub(super) holders: &'a FixedBitSet,
     pub(super) write: &'a OpenWrite,
     pub(super) writes: &'a Writes,
     /// By receiver index, the time at which the receiver got the write.
@@ -66,7 +67,7 @@ impl WriteCoverage<'_> {
 
     /// Whether the write belongs to the measured phase.
     pub(crate) fn counts(&self) -> bool {
-        self.writes.counts(self.scheduled_at)
+        self.writes.counts(self.write.due_at)
     }
 
     /// The expected deliveries, excluding those to nodes that went down before receiving the write.
@@ -122,12 +123,7 @@ impl WriteCoverage<'_> {
 
     /// Whether all live nodes have the write, or it cannot spread.
     pub(super) fn is_settled(&self) -> bool {
-        self.live().all(|received_at| received_at.is_some()) || self.cannot_spread()
-    }
-
-    /// Whether the writer went down, and no live node has reported the write.
-    pub(crate) fn cannot_spread(&self) -> bool {
-        !self.is_writer_up && (!self.has_left_writer || self.is_lost())
+        self.live().all(|received_at| received_at.is_some()) || self.has_died_out()
     }
 
     /// Whether the write can be evicted because its latencies are final or it has timed out.
@@ -149,67 +145,20 @@ impl WriteCoverage<'_> {
 
     /// When each node that is up at the end received the write. New nodes are excluded if they aren't
     /// expected to receive old writes, as with broadcasts or after the writer has left.
-    fn live(&self) -> impl Iterator<Item = Option<Time>> {
-        let is_retained = self.writes.model != DeliveryModel::Broadcast && !self.may_expire();
+    pub(super) fn live(&self) -> impl Iterator<Item = Option<Time>> {
+        let is_retained = self.is_retained();
         let live = self.others().filter(|(receiver, _)| receiver.is_still_up());
         live.filter(move |(receiver, _)| is_retained || receiver.must_receive(self.scheduled_at))
             .map(|(_, received_at)| received_at)
     }
 
-    fn may_expire(&self) -> bool {
+    /// Whether nodes that start later must get the write too.
+    pub(super) fn is_retained(&self) -> bool {
+        self.writes.model != DeliveryModel::Broadcast && !self.may_expire()
+    }
+
+    pub(super) fn may_expire(&self) -> bool {
         self.writes.may_expire(self.dot.writer, self.scheduled_at)
-    }
-
-    /// Whether live nodes need the write, and none of them has it.
-    fn is_lost(&self) -> bool {
-        self.live().next().is_some() && self.live().all(|received_at| received_at.is_none())
-    }
-
-    /// Whether the final versions of the nodes show which of them got the write.
-    fn is_inspected(&self) -> bool {
-        self.writes.is_inspected && !self.may_expire()
-    }
-
-    /// Whether a live node was missing the write at the end.
-    pub(crate) fn was_missing(&self) -> bool {
-        if self.is_inspected() {
-            self.write.is_missing
-        } else {
-            self.live().any(|received_at| received_at.is_none())
-        }
-    }
-
-    /// Whether an unordered write was lost well before its writer went down, as in a rolling restart. No live
-    /// node has it, and its last receivers never got it although they had the time and a healthy link.
-    pub(crate) fn was_lost_before_outage(&self, now: Time, truth: &GroundTruth) -> bool {
-        if self.writes.are_ordered() || self.live().any(|received_at| received_at.is_some()) {
-            return false;
-        }
-
-        let Self { dot, scheduled_at, .. } = *self;
-        let receivers = || self.others().filter(|(receiver, _)| receiver.must_receive(scheduled_at));
-        let last_down_at = receivers().map(|(receiver, _)| receiver.up.end).max().unwrap_or(Time::ZERO);
-        let writer = self.receivers.index(dot.writer, scheduled_at).map(|index| &self.receivers.all()[index]);
-        let due_at = scheduled_at + truth.deliveries.time_to_spread();
-        let had_time = writer.is_some_and(|writer| writer.up.end.min(last_down_at).min(now) > due_at);
-
-        had_time
-            && receivers().any(|(receiver, received_at)| {
-                let impaired_at = || truth.faults.last_impaired(dot.writer, receiver.node, now);
-                receiver.up.end == last_down_at && received_at.is_none() && impaired_at() < Some(scheduled_at)
-            })
-    }
-
-    /// Whether the writer went down before another node had the write.
-    pub(crate) fn was_lost_with_writer(&self) -> bool {
-        if self.is_inspected() {
-            // After a restart of the writer, the versions of all nodes also cover a write that none of them
-            // got.
-            let is_only_covered = !self.has_left_writer && !self.write.is_missing;
-            !self.is_writer_up && (!self.write.is_active || is_only_covered)
-        } else {
-            self.cannot_spread()
-        }
     }
 
     /// All receivers except the writer, with the time at which each got the write.
@@ -224,7 +173,7 @@ impl WriteCoverage<'_> {
     }
 
     /// The receivers except the writer and ignored nodes, with their indexes.
-    fn counted_receivers(&self) -> impl Iterator<Item = (usize, &Receiver)> {
+    pub(super) fn counted_receivers(&self) -> impl Iterator<Item = (usize, &Receiver)> {
         let writer = self.dot.writer;
         let ignored = &self.writes.ignored_nodes;
         self.receivers

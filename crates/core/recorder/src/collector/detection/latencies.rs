@@ -1,0 +1,96 @@
+//! Turns the declarations about each crash into samples of detection latency.
+
+use std::time::Duration;
+
+use rumormill_protocol::{NodeId, Time};
+use rumormill_results::{CensoredHistogram, Run, metric};
+
+const NEVER: Time = Time(u64::MAX);
+
+/// What the observers have said about one crash.
+#[derive(Debug, Default)]
+pub(super) struct Crash {
+    pub(super) at: Time,
+    pub(super) suspected_at: Option<Time>,
+    /// When each observer first declared the node dead, or [`NEVER`].
+    declared_dead_at: Vec<Time>,
+    /// Whether an observer did not consider the crashed node dead at the end.
+    pub(super) is_missed: bool,
+}
+
+impl Crash {
+    pub(super) fn new(at: Time) -> Self {
+        Self { at, ..Self::default() }
+    }
+
+    pub(super) fn record_declaration(&mut self, observer: NodeId, at: Time) {
+        if self.declared_dead_at.len() <= observer.index() {
+            self.declared_dead_at.resize(observer.index() + 1, NEVER);
+        }
+        let first = &mut self.declared_dead_at[observer.index()];
+        *first = at.min(*first);
+    }
+
+    pub(super) fn is_declared_by(&self, observer: NodeId) -> bool {
+        self.declared_dead_at.get(observer.index()).is_some_and(|&at| at != NEVER)
+    }
+
+    /// The observers that have declared the crashed node dead, and when.
+    pub(super) fn declarations(&self) -> impl Iterator<Item = (NodeId, Time)> {
+        (0..).map(NodeId).zip(self.declared_dead_at.iter().copied()).filter(|&(_, at)| at != NEVER)
+    }
+
+    /// When the last observer noticed, given how many have yet to. A detection doesn't count if the observer later
+    /// reverted it.
+    pub(super) fn detected_at(&self, awaited: usize) -> Option<Time> {
+        if awaited > 0 || self.is_missed { None } else { self.declarations().map(|(_, at)| at).max() }
+    }
+}
+
+/// The samples of all detection latencies.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct DetectionLatencies {
+    first_suspect: CensoredHistogram,
+    first_dead: CensoredHistogram,
+    all_dead: CensoredHistogram,
+    per_observer: CensoredHistogram,
+}
+
+impl DetectionLatencies {
+    /// Adds a crash that `awaited` observers still hadn't noticed after `waited`.
+    pub(super) fn add(&mut self, crash: &Crash, awaited: usize, waited: Duration) {
+        let first_dead_at = crash.declarations().map(|(_, at)| at).min();
+        match crash.suspected_at {
+            Some(at) => self.first_suspect.record_observed(at - crash.at),
+            None if first_dead_at.is_none() && awaited > 0 => self.first_suspect.record_censored(waited),
+            // Some detectors declare nodes dead without suspecting them first.
+            None => {}
+        }
+        match first_dead_at {
+            Some(at) => self.first_dead.record_observed(at - crash.at),
+            None if awaited > 0 => self.first_dead.record_censored(waited),
+            None => {}
+        }
+
+        for (_, at) in crash.declarations() {
+            self.per_observer.record_observed(at - crash.at);
+        }
+        for _ in 0..awaited {
+            self.per_observer.record_censored(waited);
+        }
+
+        match crash.detected_at(awaited) {
+            Some(at) => self.all_dead.record_observed(at - crash.at),
+            None if awaited > 0 || crash.is_missed => self.all_dead.record_censored(waited),
+            // Every observer went down first, so detection could have taken any time.
+            None => self.all_dead.record_censored(Duration::ZERO),
+        }
+    }
+
+    pub(super) fn report(self, run: &mut Run) {
+        run.set_distribution(metric::FIRST_SUSPECT, self.first_suspect);
+        run.set_distribution(metric::FIRST_DEAD, self.first_dead);
+        run.set_distribution(metric::DETECTION, self.all_dead);
+        run.set_distribution(metric::DETECTION_PER_OBSERVER, self.per_observer);
+    }
+}
