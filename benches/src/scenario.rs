@@ -9,7 +9,7 @@ pub fn registry() -> Registry {
 }
 
 /// Builds a preset without latency, and with overrides such as `cluster.nodes=100`. Unless they say
-/// otherwise, our node runs `delta-tree`, and the `crash` preset crashes only 1% of the nodes.
+/// otherwise, values are random, our node runs `delta-tree`, and the `crash` preset crashes only 1% of the nodes.
 ///
 /// # Panics
 /// Panics if the scenario is invalid.
@@ -19,7 +19,7 @@ pub fn scenario(preset: &str, settings: &[&str]) -> Case {
     if preset == "crash" {
         builder.set("fault.nodes=1%").expect("the preset has one fault");
     }
-    for setting in ["clock=real", "network.latency=0s"].iter().chain(settings) {
+    for setting in ["clock=real", "workload.values=random", "network.latency=0s"].iter().chain(settings) {
         builder.set(setting).expect("the setting exists");
     }
     if builder.protocol_names() == [RUMORMILL] {

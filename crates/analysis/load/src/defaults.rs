@@ -4,8 +4,7 @@ use std::time::Duration;
 
 use rumormill_protocol::Error;
 use rumormill_scenario::{
-    BackendKind, Case, Owners, Phases, RUMORMILL, Rate, ScenarioBuilder, TYPICAL_CPU_PER_PACKET, Trace,
-    Values, key,
+    BackendKind, Case, Owners, Phases, RUMORMILL, Rate, ScenarioBuilder, TYPICAL_CPU_PER_PACKET, Values, key,
 };
 
 use crate::plan::{FIRST_RATE, REAL_TIME_LONG_STEP};
@@ -80,8 +79,7 @@ pub fn add_defaults(builder: &mut ScenarioBuilder, has_full_state: bool) -> Resu
     if case.stages.is_empty() {
         let is_short = !is_simulated && !crate::plan::has_events(&case);
         let long_step = if is_short { REAL_TIME_LONG_STEP } else { SIMULATED_LONG_STEP };
-        let seconds = long_step.max(builder.trace().map(Trace::duration).unwrap_or_default()).as_secs();
-        builder.default_to(key::MEASURE, Duration::from_secs(seconds))?;
+        builder.default_to(key::MEASURE, long_step.max(case.recovered_at()))?;
     }
 
     // With unlimited links and CPUs, a simulated cluster would have no resource to saturate.

@@ -14,23 +14,77 @@ use rumormill_sweep::files::{
     staging, summary,
 };
 
-/// The directory of a result. `path` can also name its `result.json` or `summary.json`.
-///
-/// # Errors
-/// If `path` is another file, or does not exist.
-pub(crate) fn directory(path: &Path) -> Result<&Path, Error> {
-    let name = path.display();
-    if path.is_dir() {
-        return Ok(path);
-    }
-    if !path.exists() {
-        return Err(Error::input(format!("`{name}` does not exist"))
-            .hint("`report` expects a result directory; `rumormill report` lists those in runs/"));
+const EXPECTED: &str =
+    "expected a result directory or one of its runs; `rumormill report` lists those in runs/";
+
+/// The content of a result's main JSON file.
+enum Content {
+    Summary(Box<Summary>),
+    Run(Box<Run>),
+}
+
+/// A whole result or a single run.
+pub(crate) struct SavedResult {
+    content: Content,
+    /// The directory with its other files. A renamed copy has none, because the files next to it may belong to a
+    /// later result.
+    pub(crate) directory: Option<PathBuf>,
+}
+
+impl SavedResult {
+    /// Reads a result directory, or a file that holds a summary or a run.
+    pub(crate) fn open(path: &Path) -> Result<Self, Error> {
+        if path.is_dir() {
+            let directory = staging::current(path);
+            let content = match read_summary(&directory)? {
+                Some(summary) => Content::Summary(summary.into()),
+                None => Content::Run(read_run(&directory.join(RESULT))?.into()),
+            };
+            return Ok(Self { content, directory: Some(path.to_owned()) });
+        }
+
+        let parent = path.parent().filter(|parent| *parent != Path::new("")).unwrap_or(Path::new("."));
+        let file = if path.ends_with(Summary::FILE) {
+            staging::current(parent).join(Summary::FILE)
+        } else {
+            path.to_owned()
+        };
+        if !file.exists() {
+            return Err(Error::input(format!("`{}` does not exist", path.display())).hint(EXPECTED));
+        }
+
+        let summary = summary::read_file(&file).map_err(|error| explain(error, path, parent))?;
+        let has_own_name = path.ends_with(if summary.is_some() { Summary::FILE } else { RESULT });
+        let content = match summary {
+            Some(summary) => Content::Summary(summary.into()),
+            None => Content::Run(read_run(&file)?.into()),
+        };
+        Ok(Self { content, directory: has_own_name.then(|| parent.to_owned()) })
     }
 
-    let parent = path.parent().filter(|parent| *parent != Path::new("")).unwrap_or(Path::new("."));
-    if path.ends_with(RESULT) || path.ends_with(Summary::FILE) {
-        return Ok(parent);
+    /// `None` for a single run.
+    pub(crate) fn into_summary(self) -> Option<Summary> {
+        match self.content {
+            Content::Summary(summary) => Some(*summary),
+            Content::Run(_) => None,
+        }
+    }
+
+    /// Adds whatever chart data still exists. A single run is summarized on the fly.
+    pub(crate) fn into_report(self) -> Result<Report, Error> {
+        match (self.content, self.directory.as_deref().map(staging::current)) {
+            (Content::Summary(summary), Some(directory)) => with_chart_data(*summary, &directory),
+            (Content::Summary(summary), None) => Ok(Report { summary: *summary, ..Report::default() }),
+            (Content::Run(run), Some(directory)) => with_recording(*run, &directory).map(Report::from),
+            (Content::Run(run), None) => Ok(Report::from(*run)),
+        }
+    }
+}
+
+/// Says what to pass instead of a file that holds no result.
+fn explain(error: Error, file: &Path, parent: &Path) -> Error {
+    if !error.hints.is_empty() || file.extension().is_some_and(|extension| extension == "json") {
+        return error.context(file.display());
     }
 
     let mut hint = if parent.join(RESULT).exists() || parent.join(Summary::FILE).exists() {
@@ -38,10 +92,10 @@ pub(crate) fn directory(path: &Path) -> Result<&Path, Error> {
     } else {
         "create one with `rumormill run`".to_owned()
     };
-    if path.extension().is_some_and(|extension| extension == "html") {
+    if file.extension().is_some_and(|extension| extension == "html") {
         hint += ", or open the file in a browser";
     }
-    Err(Error::input(format!("`{name}` is a file, but `report` expects a result directory")).hint(hint))
+    Error::input(format!("`{}` is not a saved result", file.display())).hint(hint)
 }
 
 /// The runs of a saved result, without their histograms and time series.
@@ -53,26 +107,31 @@ pub(crate) struct SavedRuns {
 }
 
 pub(crate) struct SavedRun {
-    pub(crate) directory: PathBuf,
+    /// `None` if the run was saved without its other files.
+    pub(crate) directory: Option<PathBuf>,
     pub(crate) saved: Run,
 }
 
 /// Reads the runs of a whole result, or a single run. `path` is a directory or its main JSON file.
 pub(crate) fn read_runs(path: &Path) -> Result<SavedRuns, Error> {
-    let result_dir = &staging::current(if path.is_dir() { path } else { path.parent().unwrap_or(path) });
-    let summary =
-        if path.is_dir() || path.ends_with(Summary::FILE) { read_summary(result_dir)? } else { None };
-    let Some(summary) = summary else {
-        let mut saved = read_run(&if path.is_dir() { path.join(RESULT) } else { path.to_owned() })?;
-        saved.labels.point = Point::default();
-        let run = SavedRun { directory: result_dir.to_owned(), saved };
-        return Ok(SavedRuns { runs: vec![run], is_complete: true });
+    let SavedResult { content, directory } = SavedResult::open(path)?;
+    let directory = directory.as_deref().map(staging::current);
+    let summary = match content {
+        Content::Summary(summary) => *summary,
+        Content::Run(mut run) => {
+            run.labels.point = Point::default();
+            return Ok(SavedRuns { runs: vec![SavedRun { directory, saved: *run }], is_complete: true });
+        }
     };
 
-    let has_file = |run: &RunEntry| result_dir.join(&run.directory).join(RESULT).exists();
+    let directory_of = |run: &RunEntry| {
+        let run_dir = directory.as_ref()?.join(&run.directory);
+        run_dir.join(RESULT).exists().then_some(run_dir)
+    };
+    let has_file = |run: &RunEntry| directory_of(run).is_some();
     if summary.kind != SummaryKind::Diff
         && !summary.runs.iter().any(has_file)
-        && let Some(restored) = restore_runs(&summary, result_dir)
+        && let Some(restored) = restore_runs(&summary)
     {
         // Otherwise, `diff` would silently skip the metric.
         let is_present = |metric| restored.runs.iter().any(|run| run.saved.metrics.has(metric));
@@ -87,12 +146,11 @@ pub(crate) fn read_runs(path: &Path) -> Result<SavedRuns, Error> {
     let is_complete = summary.runs.iter().all(|run| run.verdict.is_some() && has_file(run));
     let mut runs = Vec::new();
     for run in summary.runs {
-        let directory = result_dir.join(run.directory);
-        if directory.join(RESULT).exists() {
+        if let Some(directory) = directory_of(&run) {
             // A resumed sweep may have more parameters than when the run was saved.
             let mut saved = read_run(&directory.join(RESULT))?;
             saved.labels.point = run.point;
-            runs.push(SavedRun { directory, saved });
+            runs.push(SavedRun { directory: Some(directory), saved });
         }
     }
 
@@ -104,11 +162,11 @@ pub(crate) fn read_runs(path: &Path) -> Result<SavedRuns, Error> {
 }
 
 /// The runs of a summary that was saved without them, or `None` if none has finished.
-fn restore_runs(summary: &Summary, result_dir: &Path) -> Option<SavedRuns> {
+fn restore_runs(summary: &Summary) -> Option<SavedRuns> {
     let rows: BTreeMap<_, _> = summary.rows.iter().map(|row| (row.name(), row)).collect();
     let restore = |entry: &RunEntry| {
         let saved = rows.get(&entry.point.row_name(&entry.variant))?.restore_run(entry)?;
-        Some(SavedRun { directory: result_dir.join(&entry.directory), saved })
+        Some(SavedRun { directory: None, saved })
     };
 
     let runs: Vec<_> = summary.runs.iter().filter_map(restore).collect();
@@ -116,12 +174,7 @@ fn restore_runs(summary: &Summary, result_dir: &Path) -> Option<SavedRuns> {
     (!runs.is_empty()).then_some(SavedRuns { runs, is_complete })
 }
 
-/// Reads a summary and whatever chart data still exists. A single run is summarized on the fly.
-pub(crate) fn read_report(result_dir: &Path) -> Result<Report, Error> {
-    let result_dir = &staging::current(result_dir);
-    let Some(summary) = read_summary(result_dir)? else {
-        return read_recorded_run(result_dir).map(Report::from);
-    };
+fn with_chart_data(summary: Summary, result_dir: &Path) -> Result<Report, Error> {
     let scenario_toml = read_text_inside(result_dir, SCENARIO).ok();
     let mut report = Report { summary, scenario_toml, ..Report::default() };
     if !report.summary.shows_histograms() {
@@ -139,7 +192,7 @@ pub(crate) fn read_report(result_dir: &Path) -> Result<Report, Error> {
     for run in report.summary.runs.iter().filter(|run| run.repetition == 1) {
         let directory = result_dir.join(&run.directory);
         if directory.join(RESULT).exists() {
-            report.first_runs.push(read_recorded_run(&directory)?);
+            report.first_runs.push(with_recording(read_run(&directory.join(RESULT))?, &directory)?);
         }
     }
     Ok(report)
@@ -152,13 +205,11 @@ pub(crate) fn read_summary(result_dir: &Path) -> Result<Option<Summary>, Error> 
 
 fn read_run(file: &Path) -> Result<Run, Error> {
     result::read(file).map_err(|error| {
-        let hint = "expected a result directory or one of its runs; `rumormill report` lists those in runs/";
-        if error.hints.is_empty() { error.hint(hint) } else { error }.context(file.display())
+        if error.hints.is_empty() { error.hint(EXPECTED) } else { error }.context(file.display())
     })
 }
 
-fn read_recorded_run(directory: &Path) -> Result<Run, Error> {
-    let mut run = read_run(&directory.join(RESULT))?;
+fn with_recording(mut run: Run, directory: &Path) -> Result<Run, Error> {
     result::load_recording(&mut run, directory).map_err(|error| unreadable(directory, &error))?;
     Ok(run)
 }

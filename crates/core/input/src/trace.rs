@@ -110,6 +110,8 @@ struct Recording {
     /// Whether it has an initial state or any other write.
     is_workload: bool,
     has_snapshot: bool,
+    /// Whether it has writes besides the snapshot.
+    has_writes: bool,
     /// Where time zero is. Membership events alone are a fault schedule, which keeps its offsets.
     origin: Duration,
     last_event_at: Duration,
@@ -154,5 +156,5 @@ fn parse(file: impl Read) -> Result<Recording, Error> {
         .is_none();
     let origin = if has_writes { clock.first_offset() } else { Duration::ZERO };
     let is_workload = has_snapshot || has_writes;
-    Ok(Recording { events, is_workload, has_snapshot, origin, last_event_at: clock.latest })
+    Ok(Recording { events, is_workload, has_snapshot, has_writes, origin, last_event_at: clock.latest })
 }

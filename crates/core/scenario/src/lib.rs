@@ -33,6 +33,7 @@ mod rules;
 mod seeds;
 mod selection;
 mod settings;
+mod size;
 mod stages;
 mod support;
 mod table;

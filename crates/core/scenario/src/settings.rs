@@ -177,7 +177,7 @@ pub struct Phases {
     #[serde(with = "Span::<0, DAY>")]
     pub fault_lead_time: Duration,
     /// Duration of the measured phase. `"auto"` is 35 s, or longer if writes are rare or the sync interval
-    /// is long.
+    /// is long. With faults, it lasts until 30 s after the last one has ended.
     #[serde(with = "As::<Window>")]
     pub measure: Duration,
     /// How long to wait after the measured phase for writes to converge and failures to be detected. The

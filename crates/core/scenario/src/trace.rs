@@ -174,6 +174,11 @@ impl Trace {
         self.is_workload() && self.outline.nodes.iter().all(|node| node.initial_state.is_empty())
     }
 
+    /// Whether it has writes but no snapshot, so that the keys that it doesn't write are unknown.
+    pub fn lacks_snapshot(&self) -> bool {
+        self.is_workload() && self.outline.age.is_some()
+    }
+
     /// The time until the cut, or else the whole seconds that cover all events.
     pub fn duration(&self) -> Duration {
         let seconds = self.outline.last_event_at.map_or(0, |at| at.as_secs() + 1);

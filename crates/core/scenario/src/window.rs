@@ -1,4 +1,5 @@
-//! `phases.measure = "auto"`: a measured phase that covers a whole protocol cycle, whatever the cluster size.
+//! `phases.measure = "auto"`: a measured phase that covers a whole protocol cycle, whatever the cluster size, as well
+//! as all faults and the recovery from them.
 
 use std::time::Duration;
 
@@ -9,7 +10,7 @@ use rumormill_protocol::{
 use schemars::Schema;
 use toml::Value;
 
-use crate::Scenario;
+use crate::{Case, FaultKind, Scenario, TraceNode};
 
 pub(crate) const KEY: &str = "phases.measure";
 
@@ -25,6 +26,9 @@ const MIN_WRITES: f64 = 70.0;
 const MAX_WAIT_FOR_WRITES_SECONDS: f64 = 100.0;
 
 const MAX_DURATION: Duration = Duration::from_secs(300);
+
+/// How long to keep measuring after the last fault. Detection and catch-up usually take less than half of this.
+const RECOVERY: Duration = Duration::from_secs(30);
 
 /// The syntax of `phases.measure`. Until the builder resolves it, `"auto"` is zero.
 pub(crate) struct Window;
@@ -60,11 +64,43 @@ impl Scenario {
             self.node.values.get(SYNC_INTERVAL).and_then(|value| parse_duration(value.as_str()?).ok());
         window = window.max(sync_interval.unwrap_or_default());
 
-        let burst_interval = self.workload.burst_interval;
-        if !burst_interval.is_zero() {
-            window = burst_interval.mul_f64(window.div_duration_f64(burst_interval).ceil());
-        }
-        window.min(MAX_DURATION)
+        let recovered_at = self.whole_bursts(self.recovered_at());
+        self.whole_bursts(window).min(MAX_DURATION).max(recovered_at).min(Duration::from_millis(DAY))
+    }
+
+    fn whole_bursts(&self, window: Duration) -> Duration {
+        let interval = self.workload.burst_interval;
+        if interval.is_zero() { window } else { interval.mul_f64(window.div_duration_f64(interval).ceil()) }
+    }
+
+    /// How long a measured phase must be to cover all faults and a recovery, or zero without faults. The events of
+    /// a trace count too, unless it has writes, which would run out.
+    pub fn recovered_at(&self) -> Duration {
+        let fault_log = self.workload.trace.as_ref().filter(|trace| trace.outline.writes == 0);
+        let traced = fault_log.and_then(|trace| {
+            let last = trace.outline.nodes.iter().filter_map(TraceNode::last_change_at).max()?;
+            Some(last.saturating_sub(trace.warm_up))
+        });
+
+        let Some(end) = self.faults_end_at().max(traced) else { return Duration::ZERO };
+        Duration::from_secs_f64((end + RECOVERY).as_secs_f64().ceil()).min(Duration::from_millis(DAY))
+    }
+
+    /// When the last `[[fault]]` is over, from the start of the measured phase.
+    pub(crate) fn faults_end_at(&self) -> Option<Duration> {
+        let ends =
+            self.faults.iter().map(|fault| fault.at + fault.over + fault.ends_after().unwrap_or_default());
+        Some(ends.max()?.saturating_sub(self.phases.fault_lead_time))
+    }
+}
+
+impl Case {
+    /// When the last fault ends, from the start of the measured phase, if that leaves no time for a recovery.
+    pub fn late_fault_end(&self) -> Option<Duration> {
+        let faults = self.plan.faults.iter().filter(|fault| fault.kind != FaultKind::JoinStorm);
+        let last = faults.map(|fault| fault.at + fault.ends_after().unwrap_or_default()).max()?;
+        let end = last.saturating_sub(self.phases.fault_lead_time);
+        (end + RECOVERY / 2 > self.phases.measure).then_some(end)
     }
 }
 

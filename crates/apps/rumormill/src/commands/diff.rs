@@ -214,12 +214,10 @@ fn points(saved: &SavedRuns, criteria: &Criteria, has_histograms: bool) -> Vec<C
         let mut measurement = run.saved.clone();
         if has_histograms
             && needs_histograms
-            && let Err(error) = load_recording(&mut measurement, &run.directory)
+            && let Some(directory) = &run.directory
+            && let Err(error) = load_recording(&mut measurement, directory)
         {
-            output::print_warning(&format!(
-                "ignoring the histograms in {}: {error}",
-                run.directory.display()
-            ));
+            output::print_warning(&format!("ignoring the histograms in {}: {error}", directory.display()));
         }
         measurement
     }))
@@ -355,7 +353,7 @@ fn read_runs(side: &str, path: &Path) -> Result<SavedRuns, Error> {
 }
 
 fn read_load_test(path: &Path) -> Result<Summary, Error> {
-    let summary = results::read_summary(results::directory(path)?)?;
+    let summary = results::SavedResult::open(path)?.into_summary();
     summary.filter(|summary| matches!(summary.kind, SummaryKind::Load(_))).ok_or_else(|| {
         Error::input(format!("`{}` is not a load test", path.display()))
             .hint("a load test can only be compared with another load test")

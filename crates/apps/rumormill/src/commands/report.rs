@@ -14,7 +14,9 @@ use rumormill_results::{Metric, Report, Status, Summary, SummaryKind, printable,
 use rumormill_sweep::files::{RunDirectory, confined};
 use serde::Deserialize;
 
-use crate::{exit_code::SUCCESS, options::metrics, plot::save_chart, results, sweep, terminal::output};
+use crate::{
+    exit_code::SUCCESS, options::metrics, plot::save_chart, results::SavedResult, sweep, terminal::output,
+};
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
@@ -29,7 +31,7 @@ Examples:
 
 pub(crate) const DETAILS: &str = "\
 Without --plot, `report` prints the summary and regenerates report.html, summary.md and the CSV
-files. DIR can also be a single run's subdirectory, which is only read.
+files. DIR can also be a single run's subdirectory or a copy of summary.json, which are only read.
 
 A plot is a 16:9 slide with the answer and the conditions. It shows the report's main charts, or the
 timeline of a single run with faults, churn, stages or a trace.
@@ -92,25 +94,23 @@ fn distribution(name: &str) -> Result<Metric, Error> {
 pub(crate) fn run(args: &ReportArgs) -> Result<u8, Error> {
     let Some(path) = &args.directory else { return output::print(&text()).map(|()| SUCCESS) };
 
-    let directory = results::directory(path)?;
-    let report = results::read_report(directory)?;
-    match &args.plot {
-        Some(file) => plot(&report, file, args)?,
-        None => print(&report, directory, Detail::new(args.all_metrics))?,
+    let saved = SavedResult::open(path)?;
+    let whole_result = saved.directory.clone().filter(|directory| directory.join(Summary::FILE).exists());
+    let report = saved.into_report()?;
+
+    let detail = Detail::new(args.all_metrics);
+    match (&args.plot, whole_result) {
+        (Some(file), _) => plot(&report, file, args)?,
+        (None, Some(directory)) => restore_and_print(&report, &directory, detail)?,
+        // The directory of a finished run never changes, and a copied file has none.
+        (None, None) => {
+            output::print_summary(&Layout::new(&report, detail), Vec::new(), path.display().to_string())?;
+        }
     }
     Ok(SUCCESS)
 }
 
-fn print(report: &Report, directory: &Path, detail: Detail) -> Result<(), Error> {
-    if !directory.join(Summary::FILE).exists() {
-        // The directory of a finished run never changes.
-        return output::print_summary(
-            &Layout::new(report, detail),
-            Vec::new(),
-            directory.display().to_string(),
-        );
-    }
-
+fn restore_and_print(report: &Report, directory: &Path, detail: Detail) -> Result<(), Error> {
     // Only `diff` can compute its table of changes.
     let layout = Layout::new(report, Detail::Summary);
     let mut files =

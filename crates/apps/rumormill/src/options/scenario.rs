@@ -181,6 +181,9 @@ impl ScenarioOptions {
                 "expected writes per second; to limit bandwidth, use `--set network.rate={rate}`"
             )));
         }
+        if let Some(loss) = &self.loss {
+            require_percent_signs(loss)?;
+        }
 
         if let Some(path) = &self.trace {
             let option = format!("--trace {}", path.display());
@@ -328,6 +331,19 @@ impl ScenarioOptions {
             NamedOption { option: "--loss", key: "network.loss", value: self.loss.clone() },
         ]
     }
+}
+
+/// Rejects a bare number for `--loss`, because `0.5` could mean 0.5% or 50%.
+fn require_percent_signs(loss: &str) -> Result<(), Error> {
+    for item in lists::items(loss) {
+        let number = item.parse::<f64>().ok();
+        if !item.is_empty() && !item.ends_with('%') && number != Some(0.0) {
+            let example = number.filter(|number| (0.0..=100.0).contains(number)).unwrap_or(1.0);
+            return Err(Error::input(format!("invalid value `{item}` for `--loss`"))
+                .hint(format!("expected 0 or a percentage with its sign, such as `{example}%`")));
+        }
+    }
+    Ok(())
 }
 
 /// Rejects an option whose `[node]` key none of the protocols has, and suggests those of their own keys that

@@ -1,5 +1,6 @@
 //! Integration tests, combined into one binary to save link time.
 
+mod accounting;
 mod answers;
 mod bad_input;
 mod bandwidth;
@@ -26,6 +27,7 @@ mod guides;
 mod hints;
 mod hunt;
 mod input;
+mod intent;
 mod interruption;
 mod ipv6;
 #[cfg(feature = "iroh")]

@@ -11,6 +11,7 @@ use std::{
 
 use expect_test::expect_file;
 use serde_json::Value;
+use tempfile::TempDir;
 
 use crate::process::clean_command;
 
@@ -126,6 +127,20 @@ pub(crate) fn measure(dir: &Path, arguments: &str) -> Vec<Value> {
     results(out.path())
 }
 
+/// A directory with a CSV file named `trace`. Semicolons separate the rows.
+pub(crate) fn with_trace(rows: &str) -> TempDir {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let text = format!("time,node,event,key,value,bytes;{rows}").replace(';', "\n");
+    fs::write(dir.path().join("trace"), text).expect("writable");
+    dir
+}
+
+/// Runs a command that saves a single run in `out` and exits with `code`. Returns its output as one line, and the run.
+pub(crate) fn page_and_run(dir: &Path, arguments: &str, code: i32) -> (String, rumormill::Run) {
+    let page = normalized_stdout(command(dir, arguments).args(["--quiet", "--overwrite", "--out=out"]), code);
+    (page, serde_json::from_value(result(&dir.join("out"))).expect("a run"))
+}
+
 pub(crate) fn read_json(file: &Path) -> Value {
     let content = fs::read(file).unwrap_or_else(|error| panic!("{}: {error}", file.display()));
     serde_json::from_slice(&content).expect("JSON")
@@ -231,11 +246,13 @@ pub(crate) fn bandwidth_by_type(result: &Value) -> Vec<(&str, f64)> {
     metrics.filter_map(|(name, rate)| Some((name.strip_prefix("bandwidth-for-")?, number(rate)))).collect()
 }
 
-/// Completes a scenario with the keys of the `idle` preset, so that nothing happens unless it says so.
+/// Completes a scenario with the keys of the `idle` preset, so that nothing happens unless it says so. Values are
+/// random by default, which gives them a known size on the wire.
 pub(crate) fn over_idle(scenario: impl AsRef<str>) -> String {
     let mut file: toml::Table = scenario.as_ref().parse().expect("TOML");
     let mut idle: toml::Table =
         include_str!("../../../../core/scenario/presets/idle.toml").parse().expect("TOML");
+    idle["workload"].as_table_mut().expect("a table").insert("values".to_owned(), "random".into());
     let has_workload = file.get("workload").is_some_and(|workload| workload.get("name").is_some());
     idle.retain(|name, _| name == "phases" || name != "name" && !has_workload);
     if file.contains_key("stage") {

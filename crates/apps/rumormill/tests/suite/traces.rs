@@ -2,20 +2,10 @@
 
 use std::fs;
 
-use tempfile::TempDir;
-
 use crate::support::{
     REPOSITORY, assert_snapshot, codes, command, error_message, measure, normalized_stdout, number, output,
-    result, summary,
+    result, summary, with_trace,
 };
-
-/// A directory with a CSV file named `trace`. Semicolons separate the rows.
-fn with_trace(rows: &str) -> TempDir {
-    let dir = tempfile::tempdir().expect("a temporary directory");
-    let text = format!("time,node,event,key,value,bytes;{rows}").replace(';', "\n");
-    fs::write(dir.path().join("trace"), text).expect("writable");
-    dir
-}
 
 #[test]
 fn inserts_grow_the_state_and_supersede_nothing() {

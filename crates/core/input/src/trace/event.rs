@@ -135,13 +135,21 @@ fn time(text: &str) -> Result<EventTime, Error> {
         }
         Ok(MIN_TIMESTAMP..) => exact_seconds(text).map(EventTime::Timestamp),
         Ok(_) => seconds(text).map(EventTime::Offset),
-        Err(_) => match OffsetDateTime::parse(text, &Rfc3339) {
-            Ok(date) => (date - OffsetDateTime::UNIX_EPOCH).try_into().ok().map(EventTime::Timestamp),
-            Err(_) => parse_duration(text).ok().map(EventTime::Offset),
+        Err(_) => match date(text) {
+            Some(date) => (date - OffsetDateTime::UNIX_EPOCH).try_into().ok().map(EventTime::Timestamp),
+            None => parse_duration(text).ok().map(EventTime::Offset),
         },
     };
     let hint = "expected seconds, a duration such as 90s, or a timestamp such as 2026-01-31T12:00:00Z";
     time.ok_or_else(|| invalid("time", text, hint))
+}
+
+/// Parses RFC 3339, and the forms that pandas and SQL databases write: without a zone, which means UTC, or with an
+/// offset in whole hours.
+fn date(text: &str) -> Option<OffsetDateTime> {
+    ["", "Z", ":00"]
+        .iter()
+        .find_map(|suffix| OffsetDateTime::parse(&format!("{text}{suffix}"), &Rfc3339).ok())
 }
 
 fn seconds(text: &str) -> Option<Duration> {

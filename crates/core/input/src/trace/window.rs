@@ -1,7 +1,7 @@
 //! Selects the part of a recording that a run replays.
 //!
 //! ```text
-//! ── folded ──┬── warm-up ──┬── measured ──┬── only the nodes' names count ──
+//! ── folded ──┬── warm-up ──┬── measured ──┬── ignored ──
 //!           start          from           end
 //! ```
 
@@ -43,7 +43,10 @@ pub(super) fn select(
     for event in (recording.events)() {
         let at = event.at.unwrap_or(origin);
         let is_write = matches!(event.operation, Operation::Write(..));
-        if at >= end {
+        if at >= end && recording.has_writes {
+            break;
+        } else if at >= end {
+            // A fault log names a node only when it fails, so a later event shows that it was up all along.
             history.mention(&event).map_err(at_line(event.line))?;
         } else if at >= from || event.at >= Some(start) && is_write && history.has_member_for(&event) {
             let crashes = if at >= from { mem::take(&mut crashes) } else { Vec::new() };

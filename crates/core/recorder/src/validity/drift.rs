@@ -104,15 +104,15 @@ fn of_state(traffic: &Traffic<'_>, truth: &GroundTruth, writes: u64) -> Option<P
         if to_bytes < from_bytes { "shrank" } else { "grew" },
         bytes(from_bytes),
         bytes(to_bytes),
-        state_hint(case.traced_workload().map(Trace::starts_empty))
+        state_hint(case.traced_workload().map(Trace::lacks_snapshot))
     )
 }
 
-const fn state_hint(trace_starts_empty: Option<bool>) -> &'static str {
-    match trace_starts_empty {
+const fn state_hint(trace_lacks_snapshot: Option<bool>) -> &'static str {
+    match trace_lacks_snapshot {
         Some(true) => {
-            "The cluster started empty, which makes full-state gossip look cheap. Measure a later part of the \
-             trace with --from, or begin it with a snapshot (rows without a time)."
+            "Keys exist only once the trace has written them, which makes full-state gossip look cheap. Begin \
+             the trace with a snapshot (rows without a time)."
         }
         Some(false) => "Measure a later or shorter part of the trace with --from and --duration.",
         None => {

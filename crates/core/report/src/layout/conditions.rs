@@ -133,12 +133,31 @@ pub fn describe_clusters(clusters: &[&Conditions]) -> Vec<Fact> {
 
     let caveats = distinct(clusters.iter().filter_map(|cluster| cluster.limitations.as_ref()));
     facts.extend(caveats.into_iter().map(|text| Fact::new("caveat", text)));
+    facts.extend(omitted_recovery(clusters).map(|text| Fact::new("caveat", text)));
+    if clusters.iter().filter_map(|cluster| cluster.trace).any(|trace| trace.lacks_snapshot) {
+        facts.push(Fact::new("caveat", "the trace has no snapshot, so only the keys it wrote are counted"));
+    }
     facts.retain(|fact| !fact.text.is_empty());
     facts
 }
 
+/// Says that the measured phase ends too early to show what the faults cost.
+fn omitted_recovery(clusters: &[&Conditions]) -> Option<String> {
+    let margins = clusters
+        .iter()
+        .filter_map(|cluster| Some(cluster.measured_seconds - cluster.late_fault_end_seconds?));
+    let margin_seconds = margins.reduce(f64::min)?.round();
+    let when = match margin_seconds {
+        ..0.0 => format!("{} before the last fault does, so bandwidth omits", time(-margin_seconds)),
+        0.0 => "with the last fault, so bandwidth omits".to_owned(),
+        _ => format!("{} after the last fault, so bandwidth may omit part of", time(margin_seconds)),
+    };
+    Some(format!("the measurement ends {when} the recovery"))
+}
+
 pub(super) fn cluster_sizes(clusters: &[&Conditions]) -> Option<String> {
-    range(clusters.iter().map(|cluster| cluster.nodes as f64), short_number)
+    let sizes = clusters.iter().flat_map(|cluster| cluster.size_range.unwrap_or([cluster.nodes; 2]));
+    range(sizes.map(|nodes| nodes as f64), short_number)
 }
 
 /// An adjective for the nodes, and how their figures come about.
@@ -249,12 +268,16 @@ fn write_rate(clusters: &[&Conditions]) -> Option<String> {
     let total =
         nonzero_range(clusters.iter().map(|cluster| cluster.workload.writes_per_second), short_number)?;
     let per_writer = clusters.iter().map(|cluster| {
-        cluster.workload.writes_per_second / cluster.workload.writers.unwrap_or(cluster.nodes).max(1) as f64
+        let workload = &cluster.workload;
+        let writers = workload.live_writers.unwrap_or(workload.writers.unwrap_or(cluster.nodes) as f64);
+        if writers > 0.0 { workload.writes_per_second / writers } else { 0.0 }
     });
 
     let has_readers = clusters.iter().any(|cluster| cluster.workload.writers.is_some());
     let noun = if has_readers { "writer" } else { "node" };
-    Some(format!("{total} writes/s ({} per {noun})", range(per_writer, frequency)?))
+    let live =
+        if clusters.iter().any(|cluster| cluster.workload.live_writers.is_some()) { "live " } else { "" };
+    Some(format!("{total} writes/s ({} per {live}{noun})", range(per_writer, frequency)?))
 }
 
 /// Formats a rate per second, minute or hour, as in `6/min`.

@@ -80,8 +80,8 @@ pub(super) fn describe(summary: &Summary) -> String {
         format!("{title}, but {} {losses}", if rows.len() > 1 { "with a total of" } else { "ends with" })
     } else if values.any(|value| value.is_lower_bound) {
         format!("{title} (some figures are lower bounds)")
-    } else if traces.any(|trace| trace.starts_empty && trace.warm_up_seconds == 0.0) {
-        format!("{title}, starting from an empty cluster")
+    } else if traces.any(|trace| trace.lacks_snapshot) {
+        format!("{title}, counting only the keys that the trace wrote")
     } else {
         title
     }

@@ -36,6 +36,9 @@ const UNLISTED: [&str; 14] = [
 pub struct Conditions {
     /// The initial cluster size.
     pub nodes: u64,
+    /// The smallest and the largest size, if joins or leaves change it by more than a quarter.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub size_range: Option<[u64; 2]>,
     /// Where the nodes ran.
     pub backend: BackendKind,
     /// Whether the nodes used the wall clock or the stepped clock, unless they were simulated.
@@ -67,6 +70,9 @@ pub struct Conditions {
     /// Whether some restarts last long enough to count as crashes.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub has_long_restarts: bool,
+    /// When the last fault ends, if the measured phase is too short to cover the recovery from it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub late_fault_end_seconds: Option<f64>,
     /// Whether faults, churn or a trace took the place of the crash round.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub omits_crash_round: bool,
@@ -127,6 +133,9 @@ pub struct Workload {
     pub writes_per_second: f64,
     /// The number of nodes that write, unless all do.
     pub writers: Option<u64>,
+    /// The mean number of writers that are up, unless it is constant.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub live_writers: Option<f64>,
     /// The kind of values written: `json`, `random`, `file` or `trace`.
     pub values: String,
     /// What `--values` read. Absent for generated values.
@@ -179,6 +188,9 @@ pub struct TraceStats {
     pub omitted_keys: u64,
     /// Whether it has writes, but no initial state.
     pub starts_empty: bool,
+    /// Whether it has writes but no snapshot, so that the state has only the keys that it wrote.
+    #[serde(default)]
+    pub lacks_snapshot: bool,
     /// How much of it served as the warm-up.
     pub warm_up_seconds: f64,
     /// Whether the measured phase ended before its last event.
@@ -199,6 +211,7 @@ impl TraceStats {
             skipped_deletes: outline.skipped_deletes,
             omitted_keys: outline.omitted_keys,
             starts_empty: trace.starts_empty(),
+            lacks_snapshot: trace.lacks_snapshot(),
             is_cut_short: outline.cut_at.is_some() || outline.last_event_at >= Some(trace.warm_up + measured),
         }
     }
@@ -234,6 +247,8 @@ impl Conditions {
         let plan = case.plan();
         let faults = plan.faults.iter().map(|fault| (fault.kind, fault.nodes.len() as u64));
         let joined = case.total_nodes() - cluster.nodes;
+        let sizes = case.size_range();
+        let is_resized = sizes.end() - sizes.start() > cluster.nodes / 4;
 
         let warm_up_writes = workload.writes_per_second * phases.warm_up.as_secs_f64();
         let writes = case.random_write_count() - warm_up_writes + case.fixed_writes().count as f64;
@@ -244,6 +259,7 @@ impl Conditions {
 
         let mut conditions = Self {
             nodes: cluster.nodes as u64,
+            size_range: is_resized.then_some([*sizes.start() as u64, *sizes.end() as u64]),
             backend: case.mode().backend(),
             clock: case.mode().clock(),
             fidelity: case.mode().fidelity().map(|fidelity| fidelity.to_string()),
@@ -253,6 +269,7 @@ impl Conditions {
             workload: Workload {
                 writes_per_second: writes / phases.measure.as_secs_f64(),
                 writers: (writers < cluster.nodes).then_some(writers as u64),
+                live_writers: case.mean_live_writers(),
                 values: if is_recorded { "trace" } else { workload.values.name() }.to_owned(),
                 value_file: None,
                 changed_fraction: None,
@@ -263,6 +280,7 @@ impl Conditions {
             trace: workload.trace.as_ref().map(|trace| TraceStats::new(trace, phases.measure)),
             measured_seconds: phases.measure.as_secs_f64(),
             has_long_restarts: plan.faults.iter().any(PlannedFault::is_long_restart),
+            late_fault_end_seconds: case.late_fault_end().map(|end| end.as_secs_f64()),
             omits_crash_round: !phases.crash_round && !case.has_crash_round_by_default(),
             ..Self::default()
         };

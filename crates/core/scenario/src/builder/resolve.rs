@@ -3,7 +3,7 @@
 use rumormill_protocol::{Error, SubjectKind};
 
 use crate::{
-    BackendKind, Boot, Case, Clock, Fault, Scenario, ScenarioBuilder, Trace, key,
+    BackendKind, Boot, Case, Clock, Fault, Scenario, ScenarioBuilder, key,
     paths::invalid_value,
     protocols::PRESET,
     rules,
@@ -32,6 +32,7 @@ impl ScenarioBuilder {
             Case::new(scenario)?
         };
 
+        case.check_per_node_rate(self.get(rate::KEY))?;
         case.scenario.phases.warm_up = self.warm_up(&case);
         Ok(case)
     }
@@ -56,8 +57,7 @@ impl ScenarioBuilder {
         scenario.resolve_rate(self.get(rate::KEY))?;
         scenario.resolve_stages()?;
         if scenario.phases.measure.is_zero() {
-            let traced = self.trace().map(Trace::duration).unwrap_or_default();
-            scenario.phases.measure = scenario.auto_window().max(traced);
+            scenario.phases.measure = scenario.auto_window();
         }
         scenario.resolve_zones()?;
 

@@ -37,6 +37,9 @@ pub(crate) const SUPPLIED_KEYS: [&str; 15] = [
 /// The default warm-up before `workload.trace_from`. Even in large clusters, writes spread in less.
 const WARM_UP: Duration = Duration::from_secs(30);
 
+/// For how many gossip rounds the measured phase may outlast a trace, so that its last writes can spread.
+const MAX_IDLE_ROUNDS: u32 = 30;
+
 impl ScenarioBuilder {
     /// The part of a trace that covers every point of the matrix.
     pub fn trace_window(&self) -> TraceWindow {
@@ -124,8 +127,11 @@ impl Scenario {
             let problem = format!("is {}, which covers the whole trace", format_duration(trace.warm_up));
             return Err(Error::conflict("phases.warm_up", problem, "shorten it"));
         }
-        if self.phases.measure.is_zero() {
-            self.phases.measure = trace.duration().saturating_sub(trace.warm_up);
+        if self.phases.measure.is_zero() && trace.outline.writes > 0 {
+            // Idle time flatters deltas, so only a fault that outlasts the writes is a reason to go on.
+            let traced = trace.duration().saturating_sub(trace.warm_up);
+            self.phases.measure =
+                if self.faults_end_at() >= Some(traced) { self.recovered_at() } else { traced };
         }
 
         // Resource estimates and the assumed history use these averages.
@@ -156,8 +162,26 @@ impl Scenario {
                 "remove `--duration`",
             )
         } else {
-            return Ok(());
+            return self.check_idle_end(trace);
         };
         Err(Error::conflict(KEY, problem, hint))
+    }
+
+    /// Rejects a measured phase that goes on long after the writes have run out.
+    fn check_idle_end(&self, trace: &Trace) -> Result<(), Error> {
+        let traced = trace.duration().saturating_sub(trace.warm_up);
+        let limit = traced.max(self.recovered_at()) + self.round_duration() * MAX_IDLE_ROUNDS;
+        if trace.outline.writes == 0 || self.phases.measure <= limit {
+            return Ok(());
+        }
+
+        let problem = format!(
+            "is {}, but the trace is only {} long, so the last {} would measure an idle cluster",
+            format_duration(self.phases.measure),
+            format_duration(trace.outline.starts_at + trace.duration()),
+            format_duration(self.phases.measure - traced)
+        );
+        let hint = format!("remove `--duration`, or lower it to {}", format_duration(traced));
+        Err(Error::conflict("phases.measure", problem, hint))
     }
 }

@@ -9,7 +9,7 @@ use rumormill_protocol::{
 use schemars::Schema;
 use toml::Value;
 
-use crate::{MAX_WRITES_PER_SECOND, Scenario};
+use crate::{Case, MAX_WRITES_PER_SECOND, Scenario};
 
 pub(crate) const KEY: &str = "workload.writes_per_second";
 
@@ -93,5 +93,25 @@ impl Scenario {
             format_count(MAX_WRITES_PER_SECOND as u64)
         );
         Err(Error::conflict(KEY, problem, "lower the rate or `workload.writers`"))
+    }
+}
+
+impl Case {
+    /// Rejects a per-node rate if the number of writers more than doubles, because the total rate stays the same.
+    pub(crate) fn check_per_node_rate(&self, value: Option<&Value>) -> Result<(), Error> {
+        let Some(value) = value.filter(|value| is_per_node(value)) else { return Ok(()) };
+        let largest = *self.size_range().end();
+        let growth = self.workload.writers.count(largest) as f64 / self.writers().len() as f64;
+        if growth <= 2.0 || self.workload.writes_per_second == 0.0 {
+            return Ok(());
+        }
+
+        let problem = format!(
+            "is {value}, but the cluster grows from {} to {} nodes, and the rate wouldn't grow with it",
+            format_count(self.cluster.nodes as u64),
+            format_count(largest as u64)
+        );
+        let total = (self.workload.writes_per_second * growth * 1e3).round() / 1e3;
+        Err(Error::conflict(KEY, problem, format!("give a total rate instead, such as `--rate {total}`")))
     }
 }

@@ -7,7 +7,7 @@ use std::{
 
 use rumormill_protocol::Error;
 use rumormill_results::{Summary, SummaryKind};
-use serde::Deserialize;
+use serde::{Deserialize, de::IgnoredAny};
 
 use super::result::check_version;
 
@@ -27,13 +27,32 @@ struct Header {
 pub fn read(directory: &Path) -> Result<Option<Summary>, Error> {
     let content = super::confined::read_if_present(directory, Summary::FILE)
         .map_err(|error| Error::input(format!("failed to read summary.json: {error}")))?;
-    let Some(content) = content else { return Ok(None) };
+    content.map(|content| parse(&content, directory)).transpose()
+}
 
+/// Reads a summary from a file with any name. Returns `None` if the file holds other JSON, such as a single run.
+///
+/// # Errors
+/// As [`read`].
+pub fn read_file(path: &Path) -> Result<Option<Summary>, Error> {
+    #[derive(Deserialize)]
+    struct Shape {
+        rows: Option<IgnoredAny>,
+    }
+
+    let content = super::confined::read_file(path)
+        .map_err(|error| Error::input(format!("failed to read the file: {error}")))?;
+    let Shape { rows } = serde_json::from_slice(&content)
+        .map_err(|error| Error::input(format!("invalid result file: {error}")))?;
+    rows.map(|_| parse(&content, path.parent().unwrap_or(path))).transpose()
+}
+
+fn parse(content: &[u8], directory: &Path) -> Result<Summary, Error> {
     let malformed = |error| Error::input(format!("invalid summary.json: {error}"));
-    let Header { schema_version } = serde_json::from_slice(&content).map_err(malformed)?;
+    let Header { schema_version } = serde_json::from_slice(content).map_err(malformed)?;
     check_version(Summary::FILE, schema_version, Summary::SCHEMA_VERSION)?;
 
-    let summary: Summary = serde_json::from_slice(&content).map_err(malformed)?;
+    let summary: Summary = serde_json::from_slice(content).map_err(malformed)?;
     // If a diff passed for runs, its baseline would be compared with itself.
     let has_baseline = summary.rows.iter().any(|row| row.variant.split(' ').next() == Some("old"));
     if summary.kind == SummaryKind::Runs && summary.scenario == "diff" && has_baseline {
@@ -65,7 +84,7 @@ pub fn read(directory: &Path) -> Result<Option<Summary>, Error> {
             )));
         }
     }
-    Ok(Some(summary))
+    Ok(summary)
 }
 
 /// Whether `run` is a symlink-free path inside `directory`. It need not exist.
