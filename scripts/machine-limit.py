@@ -185,7 +185,7 @@ def idle(program, nodes, seed=1):
         else ["--processes", -(-nodes // (descriptors - SPARE_DESCRIPTORS))]
     )
     options = ["--nodes", nodes, "--set", "phases.measure=15s", "--seed", seed, "--force", *processes]
-    options += ["--sync", "delta-tree"]
+    options += ["--sync", "delta-tree", "--values", "random"]
     result = rumormill(program, "result.json", "run", "--clock", "real", "--preset", "idle", *options)
     machine, usage, metrics = result["origin"]["machine"], result["details"]["usage"], result["metrics"]
     return {
@@ -222,7 +222,7 @@ def coordinator_seconds(program, nodes, seconds, *options):
     """Returns the coordinator's own CPU time and the wall time of a run without warm-up."""
     arguments = [
         "run", "--clock", "real", "--preset", "idle", "--nodes", nodes, "--duration", f"{seconds}s",
-        "--sync", "delta-tree",
+        "--sync", "delta-tree", "--values", "random",
         "--set", "phases.warm_up=0s", *options,
     ]  # fmt: skip
     with tempfile.TemporaryDirectory() as home:

@@ -248,7 +248,7 @@ sim_100000() {
 hosts_10000() {
     local nodes=10000
     [[ -z $quick ]] || nodes=20
-    hosts_versus sim run --preset idle --sync delta-tree --nodes "$nodes" --duration 30s
+    hosts_versus sim run --preset idle --values random --sync delta-tree --nodes "$nodes" --duration 30s
 }
 
 # With more nodes, the crashes saturate two 2 GHz cores.

@@ -194,12 +194,12 @@ def failures(scenario):
             *(duration(row["metrics"][f"convergence-{name}"]) for name in ("p50", "p99", "max")),
             *(bandwidth(row["metrics"][name]) for name in ("bandwidth-mean", "bandwidth-node-max")),
             f"{significant(row['relative'])}×",
-            f"{row['metrics']['undelivered']:.0f}",
+            *(f"{row['metrics'][name]:.0f}" for name in ("undelivered", "lost-writes")),
         ]
         for row in summary_rows(f"failures/{scenario}")
     ]
-    head = ["Convergence p50", "p99", "Max", "Mean bandwidth", "Busiest node", "Relative", "Undelivered"]
-    return table(["Strategy", *head], rows)
+    head = ["Convergence p50", "p99", "Max", "Mean bandwidth", "Busiest node", "Relative"]
+    return table(["Strategy", *head, "Undelivered", "Lost"], rows)
 
 
 def intervals():

@@ -42,7 +42,7 @@ NODES_PER_HOST = 6
 # A small cluster that detects failures within seconds.
 # With the tree, latencies are short enough to reveal clock errors and delays.
 SMALL = [
-    "--preset", "idle", "--sync", "delta-tree", "--nodes", str(HOSTS * NODES_PER_HOST),
+    "--preset", "idle", "--values", "random", "--sync", "delta-tree", "--nodes", str(HOSTS * NODES_PER_HOST),
     "--set", "node.protocol_period=500ms", "--set", "node.probe_timeout=200ms",
     "--set", "node.suspicion_max_mult=2", "--set", "phases.warm_up=1s",
 ]  # fmt: skip

@@ -104,7 +104,8 @@ def validation_errors(pod):
 def cluster(fleet):
     """Runs one cluster with writes and crashes in two pods."""
     variant = fleet.measure(
-        "--preset", "writes", "--set", "phases.warm_up=5s", "--agents", "2", "--pod-cpu", "700m",
+        "--preset", "writes", "--values", "random",
+        "--set", "phases.warm_up=5s", "--agents", "2", "--pod-cpu", "700m",
         "--nodes", "20", "--duration", "5s", "--rate", "10", "--set", "phases.cool_down=1m",
         "--set", 'fault=[{at="1s",kind="crash",nodes=3}]',
     )  # fmt: skip
@@ -132,7 +133,7 @@ def cluster(fleet):
 def throttled(fleet):
     """Gives a pod too little CPU time for its writes."""
     options = [
-        "--preset", "idle", "--nodes", "10", "--rate", "300", "--duration", "3s",
+        "--preset", "idle", "--values", "random", "--nodes", "10", "--rate", "300", "--duration", "3s",
         "--set", "phases.warm_up=1s", "--set", "phases.cool_down=1s",
     ]  # fmt: skip
     variant = fleet.measure("--agents", "1", "--pod-cpu", "100m", "--force", *options)
