@@ -256,7 +256,10 @@ mod tests {
         protocols.declare(crate::subject::declare("mine.toml", "mine".to_owned(), parse()));
         let mut builder = ScenarioBuilder::new(protocols);
         builder.apply_preset("idle").expect("a preset");
-        for setting in ["protocol=mine.toml", "on=programs", "cluster.boot=join"].iter().chain(settings) {
+        for setting in ["protocol=mine.toml", "on=programs", "cluster.boot=join", "workload.values=random"]
+            .iter()
+            .chain(settings)
+        {
             builder.set(setting).expect("a valid setting");
         }
         (parse(), builder.finish().expect("a valid scenario"))

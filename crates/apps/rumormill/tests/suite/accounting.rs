@@ -33,6 +33,16 @@ fn writes_that_die_with_their_writer_are_lost_and_lower_reliability() {
 }
 
 #[test]
+fn writes_that_nobody_followed_are_not_vouched_for() {
+    let line = "run --trace trace --on sim --set workload.measured_nodes=healthy";
+    let (page, _) = page_and_run(doomed().path(), line, 0);
+    assert!(
+        page.contains("all writes of healthy nodes delivered") && !page.contains("no lost writes"),
+        "{page}"
+    );
+}
+
+#[test]
 fn lost_writes_fail_only_their_own_thresholds() {
     let dir = doomed();
     for (threshold, code) in

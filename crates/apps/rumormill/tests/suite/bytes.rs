@@ -19,25 +19,25 @@ const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/bytes.txt");
 /// across a partition. The last run uses foca.
 const RUNS: [&str; 8] = [
     "compare --nodes 50 --seconds 20",
-    "run --preset join --nodes 50 --seconds 5 --sync delta-tree",
-    "run --preset writes --nodes 50 --seconds 10 --sync rumor",
-    "run --preset writes --nodes 50 --seconds 10 --sync delta-tree --set node.election=majority --set \
+    "run --preset join --values random --nodes 50 --seconds 5 --sync delta-tree",
+    "run --preset writes --values random --nodes 50 --seconds 10 --sync rumor",
+    "run --preset writes --values random --nodes 50 --seconds 10 --sync delta-tree --set node.election=majority --set \
      workload.proposals_per_second=0.5",
     concat!(
-        "run --preset writes --nodes 20 --seconds 10 --sync delta-tree ",
+        "run --preset writes --values random --nodes 20 --seconds 10 --sync delta-tree ",
         "--set network.loss=0.05 --set network.jitter=5ms --set network.rate=1mbit ",
         r#"--set fault=[{at="2s",kind="partition",for="5s",between=[[1,2,3],[7,8]]}]"#
     ),
     concat!(
-        "run --preset writes --nodes 20 --seconds 40 --set protocol=memberlist --set \
+        "run --preset writes --values random --nodes 20 --seconds 40 --set protocol=memberlist --set \
          workload.writes_per_second=1 ",
         "--set network.loss=0.05 --set network.jitter=5ms --set network.rate=1mbit ",
         r#"--set fault=[{at="5s",kind="partition",for="10s",between=[[1,2,3],[7,8]]}]"#
     ),
-    "run --preset writes --nodes 20 --seconds 10 --set protocol=cassandra --set workload.writes_per_second=2 \
+    "run --preset writes --values random --nodes 20 --seconds 10 --set protocol=cassandra --set workload.writes_per_second=2 \
      --set network.loss=0.05 --set network.jitter=5ms --set network.rate=500kbit \
      --set network.downlink_rate=500kbit",
-    "run --preset writes --nodes 20 --seconds 20 --set protocol=foca \
+    "run --preset writes --values random --nodes 20 --seconds 20 --set protocol=foca \
      --set workload.writes_per_second=2 --set network.jitter=5ms",
 ];
 

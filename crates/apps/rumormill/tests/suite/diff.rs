@@ -99,8 +99,7 @@ impl Protocol for HeavierNode {
 
 const BANDWIDTH: &str = "bandwidth-mean";
 
-const WRITES: &str =
-    "run --preset writes --nodes 40 --seconds 15 --set workload.write_bytes=256 --on sim --quiet --overwrite";
+const WRITES: &str = "run --preset writes --values random --nodes 40 --seconds 15 --set workload.write_bytes=256 --on sim --quiet --overwrite";
 
 fn run(dir: &Path, options: &str, out: &str) {
     let output =

@@ -15,7 +15,7 @@ fn shared_hints_suggest_an_accepted_option_or_name_another_command() {
         "hunt serf",
         "hunt --protocol serf",
         "hunt --set node.peers=uniform",
-        "hunt --set fault=[{at='500s',kind='crash',nodes=1}]",
+        "hunt --set phases.measure=1m --set fault=[{at='500s',kind='crash',nodes=1}]",
     ] {
         let (command, _) = line.split_once(' ').expect("a command and its arguments");
         let help = output(dir.path(), &format!("{command} --help"));

@@ -80,14 +80,14 @@ fn what_precedes_a_window_becomes_its_state_and_membership() {
     let rows = format!("{folded};{warm_up};120,c,,x,8;130,a,,x,99999999;131,e,crash;132,f,join;133,f,leave");
     let trace = window(&rows, [20, 5, 10]).expect("the huge value is not used");
 
-    // The members are a, c and e.
+    // The members are a and c, because e appears only after the window.
     let states = trace
         .outline
         .nodes
         .iter()
         .map(|node| Vec::from_iter(node.initial_state.iter().map(|(_, value)| value.bytes())));
-    assert_eq!(Vec::from_iter(states), [vec![2], vec![5], vec![]]);
-    assert_eq!(trace.outline.initial_nodes, [0, 1, 2]);
+    assert_eq!(Vec::from_iter(states), [[2], [5]]);
+    assert_eq!(trace.outline.initial_nodes, [0, 1]);
     assert_eq!(
         Vec::from_iter(trace.writes().map(|write| (write.at.as_secs(), write.node))),
         [(0, 0), (5, 1)]
@@ -130,7 +130,7 @@ fn errors_give_the_line() {
         "1767225600000,a,crash",
         "1,a,crash;1767225600,b,crash",
         "-1,a,crash",
-        "2026-01-01T00:00:00,a,crash",
+        "2026-13-01T00:00:00,a,crash",
         "1,a,,k,v;,a,,k,v",
         ",a,crash",
         ",a,,k,v;,a,,k,w",

@@ -31,7 +31,10 @@ pub(super) fn checks(summary: &Summary) -> Vec<Notice> {
     }
     let has_all_writes = is_zero(metric::UNDELIVERED) && is_zero(metric::LOST_WRITES);
     if is_intact && has_all_writes && total(&rows, metric::WRITES) > 0 {
-        passed.push("no lost writes".to_owned());
+        let is_partial = rows.iter().any(|row| row.samples.unmeasured_writes > 0);
+        passed.push(
+            if is_partial { "all writes of healthy nodes delivered" } else { "no lost writes" }.to_owned(),
+        );
     }
     if is_zero(metric::FALSE_POSITIVES) {
         passed.push(format!("no false positives{observed}"));

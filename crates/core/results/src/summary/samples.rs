@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Metric, MetricGroup, OutageOutcome, Run, Statistic, metric};
+use crate::{Metric, MetricGroup, OutageOutcome, Run, Statistic, WriteOutcome, metric};
 
 /// A p99 is unreliable with fewer samples than this, because fewer than ten would exceed it.
 const MIN_P99_SAMPLES: u64 = 1_000;
@@ -20,6 +20,8 @@ pub struct Samples {
     pub node_seconds: u64,
     /// Measured writes.
     pub writes: u64,
+    /// Writes that were left out because their writer isn't one of `workload.measured_nodes`.
+    pub unmeasured_writes: u64,
     /// Crashed nodes.
     pub crashes: u64,
     /// Restarts that were too short to count as crashes.
@@ -41,6 +43,7 @@ impl Samples {
             (&mut self.runs, 1),
             (&mut self.node_seconds, run.samples(metric::BANDWIDTH).total()),
             (&mut self.writes, run.metrics.count(metric::WRITES)),
+            (&mut self.unmeasured_writes, run.details.writes.count(WriteOutcome::Unmeasured)),
             (&mut self.crashes, run.metrics.count(metric::FAILURES)),
             (&mut self.short_restarts, run.details.outages.count(OutageOutcome::TooShort)),
             (&mut self.early_crashes, run.details.outages.count(OutageOutcome::TooEarly)),
