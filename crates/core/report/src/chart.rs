@@ -9,6 +9,7 @@ pub mod load;
 mod plot;
 pub(crate) mod scoreboard;
 mod slide;
+pub(crate) mod style;
 mod svg;
 pub(crate) mod sweep;
 mod timeline;
@@ -23,8 +24,6 @@ use crate::{
     layout::featured::card_heading,
     scale::{Scale, tick_label},
 };
-
-pub(crate) const STYLESHEET: &str = include_str!("chart/charts.css");
 
 /// The maximum number of lines in a chart, which is the number of colors that any name can have.
 const MAX_VARIANTS: usize = 16;

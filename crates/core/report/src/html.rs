@@ -15,7 +15,7 @@ use ring::digest::{SHA256, digest};
 use rumormill_results::{Invocation, is_hidden};
 
 use crate::{
-    chart::STYLESHEET,
+    chart::style::stylesheet,
     layout::{Block, Fact, Layout, Tone},
 };
 
@@ -68,7 +68,7 @@ impl Page {
                     };
                     link rel="icon" href="data:,";
                     title { (status) " " (without_hidden(&layout.title)) }
-                    style { (PreEscaped(STYLESHEET)) (PreEscaped(STYLE)) }
+                    style { (PreEscaped(stylesheet())) (PreEscaped(STYLE)) }
                 }
                 body {
                     main { (PreEscaped(without_hidden(&self.content(layout, &status).into_string()))) }

@@ -2,7 +2,7 @@
 
 use rumormill_results::{is_hidden, text::paragraph};
 
-use super::color;
+use super::{color, style};
 
 /// Approximate width of a character in labels.
 const CHARACTER_PX: f64 = 7.4;
@@ -36,8 +36,15 @@ pub(super) type Position = (f64, f64);
 pub(crate) struct Svg {
     width: f64,
     height: f64,
-    body: String,
+    body: Vec<Fragment>,
     metadata: String,
+}
+
+/// A part of a document. Classes remain data, because a page and a standalone file write them differently.
+#[derive(Clone, Debug)]
+enum Fragment {
+    Markup(String),
+    Classes(Vec<String>),
 }
 
 /// Horizontal text alignment.
@@ -50,7 +57,7 @@ pub(super) enum Anchor {
 
 impl Svg {
     pub(super) const fn new(width: f64, height: f64) -> Self {
-        Self { width, height, body: String::new(), metadata: String::new() }
+        Self { width, height, body: Vec::new(), metadata: String::new() }
     }
 
     /// Arranges charts from top to bottom.
@@ -80,7 +87,7 @@ impl Svg {
 
     pub(super) fn line(&mut self, class: &str, from: Position, to: Position) {
         let [x1, y1, x2, y2] = [from.0, from.1, to.0, to.1].map(px);
-        self.put(&format!(r#"<line class="{class}" x1="{x1}" y1="{y1}" x2="{x2}" y2="{y2}"/>"#));
+        self.put("line", class, &format!(r#"x1="{x1}" y1="{y1}" x2="{x2}" y2="{y2}"/>"#));
     }
 
     /// A horizontal or vertical arrow.
@@ -100,15 +107,17 @@ impl Svg {
         let width = px(size.0.max(0.0));
         let height = px(size.1.max(0.0));
         let title = tooltip(title);
-        self.put(&format!(
-            r#"<rect class="{class}" x="{x}" y="{y}" width="{width}" height="{height}">{title}</rect>"#
-        ));
+        self.put(
+            "rect",
+            class,
+            &format!(r#"x="{x}" y="{y}" width="{width}" height="{height}">{title}</rect>"#),
+        );
     }
 
     /// A line through points.
     pub(super) fn path(&mut self, class: &str, points: &[Position]) {
         if let Some(path) = path(points) {
-            self.put(&format!(r#"<path class="{class}" d="{path}"/>"#));
+            self.put("path", class, &format!(r#"d="{path}"/>"#));
         }
     }
 
@@ -116,14 +125,14 @@ impl Svg {
     pub(super) fn area(&mut self, class: &str, top: &[Position], bottom: &[Position]) {
         let around: Vec<_> = top.iter().chain(bottom.iter().rev()).copied().collect();
         if let Some(path) = path(&around) {
-            self.put(&format!(r#"<path class="{class}" d="{path}Z"/>"#));
+            self.put("path", class, &format!(r#"d="{path}Z"/>"#));
         }
     }
 
     pub(super) fn circle(&mut self, class: &str, center: Position, radius: f64, title: &str) {
         let [x, y] = [center.0, center.1].map(px);
         let title = tooltip(title);
-        self.put(&format!(r#"<circle class="{class}" cx="{x}" cy="{y}" r="{radius}">{title}</circle>"#));
+        self.put("circle", class, &format!(r#"cx="{x}" cy="{y}" r="{radius}">{title}</circle>"#));
     }
 
     /// Draws a marker in a color, with a shape that identifies that color even in grayscale.
@@ -133,7 +142,7 @@ impl Svg {
             SHAPES[number % SHAPES.len()].iter().map(|(x, y)| (at.0 + x, at.1 + y)).collect();
         match path(&corners) {
             Some(path) => {
-                self.put(&format!(r#"<path class="{class}" d="{path}Z">{}</path>"#, tooltip(title)));
+                self.put("path", &class, &format!(r#"d="{path}Z">{}</path>"#, tooltip(title)));
             }
             None => self.circle(&class, at, 3.5, title),
         }
@@ -152,14 +161,15 @@ impl Svg {
         let anchor = format!("{anchor:?}").to_lowercase();
         let y = px(at.1);
         let text = escape(text);
-        self.put(&format!(r#"<text class="{class}" text-anchor="{anchor}" x="{x}" y="{y}">{text}</text>"#));
+        self.put("text", class, &format!(r#"text-anchor="{anchor}" x="{x}" y="{y}">{text}</text>"#));
     }
 
     /// Draws a label at the left edge, directly followed by a smaller one.
     pub(super) fn text_with_suffix(&mut self, class: &str, y: f64, parts: [&str; 2]) {
         let [text, suffix] = parts.map(escape);
-        let suffix = format!(r#"<tspan class="tick" dx="6" font-weight="normal">{suffix}</tspan>"#);
-        self.put(&format!(r#"<text class="{class}" y="{}">{text}{suffix}</text>"#, px(y)));
+        self.open("text", class);
+        self.body.push(Fragment::Markup(format!(r#" y="{}">{text}"#, px(y))));
+        self.put("tspan", "tick", &format!(r#"dx="6" font-weight="normal">{suffix}</tspan></text>"#));
     }
 
     /// Draws vertical grid lines and their labels, skipping labels that would overlap.
@@ -181,31 +191,48 @@ impl Svg {
     pub(super) fn nest(&mut self, at: Position, svg: &Self) {
         let x = px(at.0);
         let y = px(at.1);
-        let inside = &svg.body;
-        self.put(&format!(r#"<g transform="translate({x} {y})">{inside}</g>"#));
+        self.body.push(Fragment::Markup(format!(r#"<g transform="translate({x} {y})">"#)));
+        self.body.extend_from_slice(&svg.body);
+        self.body.push(Fragment::Markup("</g>\n".to_owned()));
     }
 
     /// Serializes the chart as a standalone file.
     pub(super) fn finish_standalone(&self, label: &str, fonts: &str) -> String {
-        let root = format!(r#"<svg xmlns="http://www.w3.org/2000/svg" font-family="{fonts}" "#);
-        self.finish(label).replacen("<svg ", &root, 1) + "\n"
+        let root = format!(r#"svg xmlns="http://www.w3.org/2000/svg" font-family="{fonts}""#);
+        self.serialize(&root, label, style::attributes) + "\n"
     }
 
-    /// The finished chart. `label` describes it for screen readers.
+    /// Serializes the chart for a page. `label` describes it for screen readers.
     pub(crate) fn finish(&self, label: &str) -> String {
+        self.serialize("svg", label, |classes| format!(r#"class="{}""#, classes.join(" ")))
+    }
+
+    fn serialize(&self, root: &str, label: &str, attributes: fn(&[String]) -> String) -> String {
         let width = px(self.width);
         let height = px(self.height);
         let label = escape(label);
-        format!(
-            "<svg viewBox=\"0 0 {width} {height}\" width=\"{width}\" height=\"{height}\" role=\"img\" \
-             aria-label=\"{label}\">{}{}</svg>",
-            self.body, self.metadata
-        )
+        let mut text = format!(
+            "<{root} viewBox=\"0 0 {width} {height}\" width=\"{width}\" height=\"{height}\" role=\"img\" \
+             aria-label=\"{label}\">"
+        );
+        for fragment in &self.body {
+            match fragment {
+                Fragment::Markup(markup) => text += markup,
+                Fragment::Classes(classes) => text += &attributes(classes),
+            }
+        }
+        text + &self.metadata + "</svg>"
     }
 
-    fn put(&mut self, element: &str) {
-        self.body += element;
-        self.body.push('\n');
+    /// Adds an element. `rest` is everything after its classes.
+    fn put(&mut self, name: &str, class: &str, rest: &str) {
+        self.open(name, class);
+        self.body.push(Fragment::Markup(format!(" {rest}\n")));
+    }
+
+    fn open(&mut self, name: &str, class: &str) {
+        self.body.push(Fragment::Markup(format!("<{name} ")));
+        self.body.push(Fragment::Classes(class.split(' ').map(str::to_owned).collect()));
     }
 }
 
