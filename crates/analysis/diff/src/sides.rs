@@ -53,7 +53,7 @@ impl ComparedPoint {
 /// Extends a point with every combination of the parameters that it lacks.
 fn completions(point: &Point, parameters: &[Parameter]) -> Vec<Point> {
     let mut points = vec![point.clone()];
-    for Parameter { key, values } in parameters.iter().filter(|own| point.value(&own.key).is_empty()) {
+    for Parameter { key, values, .. } in parameters.iter().filter(|own| point.value(&own.key).is_empty()) {
         let extended = points.iter().flat_map(|point| {
             values.iter().map(|value| point.pairs().chain([(key.as_str(), value.clone())]).collect())
         });

@@ -136,6 +136,9 @@ impl Variant {
             ..environment()
         };
         run.conditions.list_settings(&origin.changed_settings);
+        if let Ok(protocol) = registry.protocols().find(&self.case.protocol) {
+            run.conditions.list_node_units(protocol);
+        }
         Ok(run)
     }
 

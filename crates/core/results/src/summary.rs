@@ -313,12 +313,17 @@ impl Summary {
 
     /// The swept keys.
     pub fn parameters(&self) -> Vec<Parameter> {
-        match &self.kind {
+        let mut parameters = match &self.kind {
             SummaryKind::Load(tests) => Parameter::varied_by(tests.iter().map(|test| &test.point)),
             SummaryKind::Runs | SummaryKind::Diff => {
                 Parameter::varied_by(self.rows.iter().map(|row| &row.point))
             }
+        };
+        for Parameter { key, unit, .. } in &mut parameters {
+            *unit =
+                unit.or_else(|| self.rows.iter().find_map(|row| row.cluster()?.node_units.get(key).copied()));
         }
+        parameters
     }
 
     /// The row that answers for each variant and sweep point. In a load test, it is the step at the reported rate.

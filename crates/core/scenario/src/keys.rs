@@ -8,14 +8,14 @@ use std::sync::LazyLock;
 use humantime::format_duration;
 use rumormill_protocol::{
     Error,
-    settings::{CLUSTER_WIDE, EXPECTED, round_trip, schema_of},
+    settings::{CLUSTER_WIDE, EXPECTED, KeyUnit, UNIT, round_trip, schema_of},
 };
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 use toml::{Table, Value};
 
 use crate::{
-    FaultKind, Protocols, Scenario,
+    DeclaredProtocol, FaultKind, Protocols, Scenario,
     fault::{self, Requirement},
     paths::{self, invalid_value},
     workload::rate,
@@ -46,6 +46,8 @@ pub struct ScenarioKey {
     /// Whether the key holds other keys.
     #[serde(skip)]
     pub shape: Shape,
+    #[serde(skip)]
+    pub(crate) unit: Option<KeyUnit>,
     #[serde(skip)]
     pub(crate) is_required: bool,
     #[serde(skip)]
@@ -144,6 +146,7 @@ impl ScenarioKey {
             default: has_default.then(|| schema["default"].to_string()),
             values,
             shape,
+            unit: KeyUnit::deserialize(&schema[UNIT]).ok(),
             is_required,
             is_cluster_wide,
             entries_max: schema["maxItems"].as_u64(),
@@ -191,6 +194,16 @@ pub(crate) fn fixed(path: &str) -> Option<&'static ScenarioKey> {
 /// Looks up a key or table. For a key that several protocols have, the first one wins.
 pub(crate) fn find<'a>(path: &str, protocols: &'a Protocols) -> Option<&'a ScenarioKey> {
     node_setting(path).map_or_else(|| fixed(path), |name| protocols.key(name))
+}
+
+/// The unit of a key outside `[node]`, such as `fault.2.loss`.
+pub fn fixed_unit(path: &str) -> Option<KeyUnit> {
+    fixed(&paths::without_index(path))?.unit
+}
+
+/// The unit of one of a protocol's keys, such as `node.max_message_size`.
+pub fn node_unit(path: &str, protocol: &DeclaredProtocol) -> Option<KeyUnit> {
+    protocol.key(node_setting(path)?)?.unit
 }
 
 /// The name of a key in `[node]` or `[group.node]`.

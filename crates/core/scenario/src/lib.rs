@@ -56,7 +56,7 @@ pub use differences::{
 pub use fault::{Direction, Fault, FaultKind, FaultSettings, HostState, RecurrenceTiming, RestartAddress};
 pub use fidelity::{Fidelity, MAX_AUTO_QUIC_NODES};
 pub use group::Group;
-pub use keys::{ScenarioKey, Shape, keys, schema::json_schema, search::search};
+pub use keys::{ScenarioKey, Shape, fixed_unit, keys, node_unit, schema::json_schema, search::search};
 pub use limits::MAX_REAL_FULL_STATE_NODES;
 pub use matrix::Matrix;
 pub use mode::{BackendKind, Clock, Mode};

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use rumormill_protocol::{
     NodeId,
-    settings::{As, DAY, Integer, IntegerIn, Span, Syntax, value_schema},
+    settings::{As, ByteSize, DAY, Integer, IntegerIn, Span, Syntax, value_schema},
 };
 use schemars::{JsonSchema, Schema};
 use serde::{Deserialize, Serialize};
@@ -38,7 +38,7 @@ pub struct FixedWrites {
     #[serde(with = "Integer::<1, 10_000>")]
     pub count: usize,
     /// Value size in bytes, at most 64 KiB for the built-in node. Defaults to `workload.write_bytes`.
-    #[serde(with = "Integer::<1, MAX_WRITE_BYTES>")]
+    #[serde(with = "ByteSize::<1, MAX_WRITE_BYTES>")]
     pub bytes: Option<usize>,
 }
 

@@ -16,7 +16,7 @@ use rumormill_protocol::{
     MessageCategory, MessageSizes, NodeId, Observations, Output, Protocol, ProtocolSpec, Random, Reader,
     RejectReason, Settings, StartParams, Status, Subject, Time, View, WarmBoot, Wire, put_address, put_bytes,
     put_varint, seeded_rng,
-    settings::{Integer, Interval},
+    settings::{ByteSize, Integer, Interval},
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -41,7 +41,7 @@ pub struct IrohSettings {
     pub shuffle_interval: Duration,
     /// Maximum message size in bytes. Values must be at least 112 bytes smaller.
     #[default(4_096)]
-    #[serde(with = "Integer::<512, 65_536>")]
+    #[serde(with = "ByteSize::<512, 65_536>")]
     pub max_message_size: usize,
 }
 

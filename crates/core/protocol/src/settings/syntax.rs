@@ -13,6 +13,8 @@ use crate::{
 
 /// An integer, which may be written as a count such as `"10k"` or a size such as `"1kB"`.
 pub type Integer<const MIN: usize, const MAX: usize, T = usize> = As<IntegerIn<MIN, MAX, T>>;
+/// An [`Integer`] that counts bytes.
+pub type ByteSize<const MIN: usize, const MAX: usize> = As<BytesIn<MIN, MAX>>;
 /// A real number.
 pub type Number<const MIN: u32, const MAX: u32> = As<NumberIn<MIN, MAX>>;
 /// A number from 0 to 1, which may be written as a percentage.
@@ -34,10 +36,26 @@ pub const DAY: u64 = 24 * HOUR;
 /// The schema keyword that describes the valid values, phrased to follow "expected".
 pub const EXPECTED: &str = "x-expected";
 
+/// The schema keyword that holds a [`KeyUnit`].
+pub const UNIT: &str = "x-unit";
+
+/// What a key's bare numbers measure. Durations and link rates need none, because their values spell it out.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum KeyUnit {
+    /// A size in bytes.
+    Bytes,
+    /// A fraction, where 1 is 100%.
+    Fraction,
+}
+
 /// How a value is written in a scenario.
 pub trait Syntax {
     /// The type of the field.
     type Parsed;
+
+    /// The unit in which reports show the value.
+    const UNIT: Option<KeyUnit> = None;
 
     /// Returns `None` if the value is malformed or out of range.
     fn read(value: &Value) -> Option<Self::Parsed>;
@@ -73,7 +91,11 @@ impl<S: Syntax> JsonSchema for As<S> {
     }
 
     fn json_schema(_: &mut SchemaGenerator) -> Schema {
-        S::schema()
+        let mut schema = S::schema();
+        if let Some(unit) = S::UNIT {
+            schema.ensure_object().append(json_schema!({ UNIT: unit }).ensure_object());
+        }
+        schema
     }
 }
 
@@ -118,6 +140,27 @@ impl<const MIN: usize, const MAX: usize, T: TryFrom<u64> + TryInto<i64>> Syntax 
     }
 }
 
+/// The syntax of a [`ByteSize`].
+pub struct BytesIn<const MIN: usize, const MAX: usize>;
+
+impl<const MIN: usize, const MAX: usize> Syntax for BytesIn<MIN, MAX> {
+    type Parsed = usize;
+
+    const UNIT: Option<KeyUnit> = Some(KeyUnit::Bytes);
+
+    fn read(value: &Value) -> Option<usize> {
+        IntegerIn::<MIN, MAX>::read(value)
+    }
+
+    fn write(bytes: usize) -> Value {
+        IntegerIn::<MIN, MAX>::write(bytes)
+    }
+
+    fn schema() -> Schema {
+        IntegerIn::<MIN, MAX>::schema()
+    }
+}
+
 /// The syntax of a [`Number`].
 pub struct NumberIn<const MIN: u32, const MAX: u32>;
 
@@ -143,6 +186,8 @@ pub struct FractionFrom<const MIN_PERCENT: i32>;
 
 impl<const MIN_PERCENT: i32> Syntax for FractionFrom<MIN_PERCENT> {
     type Parsed = f64;
+
+    const UNIT: Option<KeyUnit> = Some(KeyUnit::Fraction);
 
     fn read(value: &Value) -> Option<f64> {
         let number = as_float(value).or_else(|| parse_fraction(value.as_str()?).ok());

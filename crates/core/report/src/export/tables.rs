@@ -52,7 +52,7 @@ fn key_columns(summary: &Summary) -> BTreeSet<&str> {
 fn labels(keys: &BTreeSet<&str>, point: &Point, variant: &str) -> Line {
     let mut line = Line::default();
     for key in keys {
-        line.text(key, in_base_unit(key, &point.value(key)));
+        line.text(key, in_base_unit(&point.value(key)));
     }
     line.text("variant", variant);
     line
@@ -65,7 +65,7 @@ fn add_metrics(line: &mut Line, metrics: &Metrics, columns: &[Metric]) {
 }
 
 /// Names and relative values such as `10%` remain text.
-fn in_base_unit(key: &str, value: &str) -> String {
-    let quantity = Quantity::read(key, value).filter(|quantity| quantity.suffix.is_empty());
+fn in_base_unit(value: &str) -> String {
+    let quantity = Quantity::read(value).filter(|quantity| quantity.suffix.is_empty());
     quantity.map_or_else(|| value.to_owned(), |quantity| quantity.number.to_string())
 }

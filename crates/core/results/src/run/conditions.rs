@@ -2,8 +2,10 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
+use rumormill_protocol::settings::KeyUnit;
 use rumormill_scenario::{
-    BackendKind, Boot, Case, Clock, FaultKind, PlannedFault, Scenario, Setting, Trace, key,
+    BackendKind, Boot, Case, Clock, DeclaredProtocol, FaultKind, PlannedFault, Scenario, Setting, Trace, key,
+    node_unit,
 };
 use serde::{Deserialize, Serialize};
 
@@ -78,6 +80,9 @@ pub struct Conditions {
     pub omits_crash_round: bool,
     /// Other settings that differ from the defaults, as `key=value`.
     pub settings: Vec<Setting>,
+    /// The units that the protocol declares for its keys among those settings.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub node_units: BTreeMap<String, KeyUnit>,
 }
 
 /// Link properties. Each list holds the distinct values across zones and groups.
@@ -309,6 +314,12 @@ impl Conditions {
                 && !UNLISTED.iter().any(|key| setting.key.split('.').take(2).eq(key.split('.')))
         });
         self.settings = settings.map(redact_setting).collect();
+    }
+
+    /// Fills in [`node_units`](Self::node_units), because the result may be read by a build without the protocol.
+    pub fn list_node_units(&mut self, protocol: &DeclaredProtocol) {
+        let keys = self.settings.iter().map(|setting| &setting.key);
+        self.node_units = keys.filter_map(|key| Some((key.clone(), node_unit(key, protocol)?))).collect();
     }
 }
 

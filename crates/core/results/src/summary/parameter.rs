@@ -1,7 +1,7 @@
 //! The parameters of a sweep: scenario keys that have a list of values.
 
-use rumormill_protocol::parse_duration;
-use rumormill_scenario::Rate;
+use rumormill_protocol::{parse_duration, settings::KeyUnit};
+use rumormill_scenario::{Rate, fixed_unit};
 
 use super::Point;
 use crate::format::{bits, bytes, percent, short_number, time};
@@ -24,10 +24,6 @@ const NOUNS: [(&str, &str); 11] = [
     ("node.sync_interval", "interval"),
 ];
 
-/// Keys whose values are fractions from 0 to 1.
-const FRACTIONS: [&str; 6] =
-    ["loss", "duplicate", "reorder", "delete_fraction", "hot_fraction", "gossip_factor"];
-
 /// A key with at least two values.
 #[derive(Clone, Debug)]
 pub struct Parameter {
@@ -35,6 +31,8 @@ pub struct Parameter {
     pub key: String,
     /// The values as a scenario spells them. Numbers are in ascending order.
     pub values: Vec<String>,
+    /// The unit that the key declares.
+    pub(super) unit: Option<KeyUnit>,
 }
 
 /// A numeric parameter value.
@@ -47,44 +45,35 @@ pub struct Quantity<'a> {
 }
 
 impl<'a> Quantity<'a> {
-    /// Parses a value of `key`, or returns `None` if it isn't numeric.
-    pub fn read(key: &str, value: &'a str) -> Option<Self> {
+    /// Parses a value, or returns `None` if it isn't numeric.
+    pub fn read(value: &'a str) -> Option<Self> {
         let (digits, suffix) = value.split_at(value.find(['%', '/']).unwrap_or(value.len()));
         if let Some(number) = digits.parse().ok().filter(|number: &f64| number.is_finite()) {
-            let show = match last_key_segment(key) {
-                name if FRACTIONS.contains(&name) => percent,
-                name if name.ends_with("bytes") => bytes,
-                _ => short_number,
-            };
-            Some(Self { number, show, suffix })
+            Some(Self { number, show: short_number, suffix })
         } else if let Ok(duration) = parse_duration(value) {
             Some(Self { number: duration.as_secs_f64(), show: time, suffix: "" })
         } else {
             Some(Self { number: value.parse::<Rate>().ok()?.bits_per_second? as f64, show: bits, suffix: "" })
         }
     }
-
-    /// Formats `number` in this quantity's unit.
-    fn label(&self, number: f64) -> String {
-        (self.show)(number) + self.suffix
-    }
 }
 
 impl Parameter {
-    /// The keys that have more than one value among these points.
+    /// The keys that have more than one value among these points. Only [`Summary::parameters`](crate::Summary::parameters)
+    /// knows the units of `node.*` keys.
     pub fn varied_by<'a>(points: impl IntoIterator<Item = &'a Point>) -> Vec<Self> {
         let mut all: Vec<Self> = Vec::new();
         for (key, value) in points.into_iter().flat_map(Point::pairs) {
             match all.iter_mut().find(|known| known.key == key) {
                 Some(known) if known.values.contains(&value) => {}
                 Some(known) => known.values.push(value),
-                None => all.push(Self { key: key.to_owned(), values: vec![value] }),
+                None => all.push(Self { key: key.to_owned(), values: vec![value], unit: fixed_unit(key) }),
             }
         }
 
         all.retain(|parameter| parameter.values.len() > 1);
-        for Self { key, values } in all.iter_mut().filter(|parameter| parameter.is_numeric()) {
-            let number = |value: &str| Quantity::read(key, value).map_or(0.0, |quantity| quantity.number);
+        for Self { values, .. } in all.iter_mut().filter(|parameter| parameter.is_numeric()) {
+            let number = |value: &str| Quantity::read(value).map_or(0.0, |quantity| quantity.number);
             values.sort_by(|left, right| number(left).total_cmp(&number(right)));
         }
         all
@@ -100,14 +89,14 @@ impl Parameter {
 
     /// Whether all values are numbers with the same unit.
     pub fn is_numeric(&self) -> bool {
-        let suffix = |value| Quantity::read(&self.key, value).map(|quantity| quantity.suffix);
+        let suffix = |value| Quantity::read(value).map(|quantity| quantity.suffix);
         let first = suffix(&self.values[0]);
         first.is_some() && self.values.iter().all(|value| suffix(value) == first)
     }
 
     /// Whether the values are sizes, which suit a log scale.
     pub fn is_size(&self) -> bool {
-        ["nodes", "keys_per_node"].contains(&last_key_segment(&self.key)) || self.key.ends_with("bytes")
+        ["nodes", "keys_per_node"].contains(&last_key_segment(&self.key)) || self.unit == Some(KeyUnit::Bytes)
     }
 
     /// Whether the key is a setting of the protocol.
@@ -127,7 +116,7 @@ impl Parameter {
 
     /// The position of a value on an axis.
     pub fn number(&self, value: &str) -> Option<f64> {
-        Quantity::read(&self.key, value).map(|quantity| quantity.number)
+        Quantity::read(value).map(|quantity| quantity.number)
     }
 
     /// The display name, such as `packet loss`.
@@ -147,13 +136,22 @@ impl Parameter {
 
     /// A value with its unit, such as `5%`.
     pub fn label(&self, value: &str) -> String {
-        Quantity::read(&self.key, value)
-            .map_or_else(|| value.to_owned(), |quantity| quantity.label(quantity.number))
+        Quantity::read(value)
+            .map_or_else(|| value.to_owned(), |quantity| self.show(quantity.number, &quantity))
     }
 
     /// A position on the axis with its unit.
     pub fn label_at(&self, number: f64) -> String {
-        Quantity::read(&self.key, &self.values[0]).map(|first| first.label(number)).unwrap_or_default()
+        Quantity::read(&self.values[0]).map(|first| self.show(number, &first)).unwrap_or_default()
+    }
+
+    /// Formats `number` in the key's unit, or else in that of the value `like`.
+    fn show(&self, number: f64, like: &Quantity<'_>) -> String {
+        match self.unit {
+            Some(KeyUnit::Bytes) => bytes(number),
+            Some(KeyUnit::Fraction) => percent(number),
+            None => (like.show)(number) + like.suffix,
+        }
     }
 
     /// The value at a point with the key's name, such as `100 nodes` or `packet loss 5%`.
@@ -173,4 +171,33 @@ impl Parameter {
 /// The last part of a key, for column headings.
 pub fn last_key_segment(key: &str) -> &str {
     key.rsplit('.').next().unwrap_or(key)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{Conditions, Row, Summary};
+
+    #[test]
+    fn values_have_the_unit_that_their_key_declares() {
+        let conditions = Conditions {
+            node_units: [("node.mtu".to_owned(), KeyUnit::Bytes)].into(),
+            ..Conditions::default()
+        };
+        for (key, value, label) in [
+            ("workload.change", "0.05", "5%"),
+            ("fault.2.loss", "0.05", "5%"),
+            ("cluster.state_bytes", "2000", "2 kB"),
+            ("node.mtu", "2000", "2 kB"),
+            ("node.loss", "2", "2"),
+        ] {
+            let rows = [value, "1"].map(|value| Row {
+                point: Point::from_iter([(key, value.to_owned())]),
+                conditions: Some(conditions.clone()),
+                ..Row::default()
+            });
+            let summary = Summary { rows: rows.into(), ..Summary::default() };
+            assert_eq!(summary.parameters()[0].label(value), label, "{key}");
+        }
+    }
 }

@@ -91,7 +91,7 @@ impl Point {
     /// The full key if it has this value. Accepts a short key and any spelling of a number, as in `nodes=1k`.
     pub fn find(&self, name: &str, wanted: &str) -> Option<&str> {
         let (key, value) = self.pair(name)?;
-        (value == wanted || is_same_number(key, &value, wanted)).then_some(key)
+        (value == wanted || is_same_number(&value, wanted)).then_some(key)
     }
 
     /// Whether a threshold with this selector applies to the variant's row at this point. A row that lacks a
@@ -108,10 +108,9 @@ impl Point {
     }
 }
 
-fn is_same_number(key: &str, value: &str, wanted: &str) -> bool {
-    let Some(own) = Quantity::read(key, value).filter(|own| own.suffix.is_empty()) else { return false };
-    let with_unit =
-        Quantity::read(key, wanted).filter(|other| other.suffix.is_empty()).map(|other| other.number);
+fn is_same_number(value: &str, wanted: &str) -> bool {
+    let Some(own) = Quantity::read(value).filter(|own| own.suffix.is_empty()) else { return false };
+    let with_unit = Quantity::read(wanted).filter(|other| other.suffix.is_empty()).map(|other| other.number);
     let others = [Unit::Count, Unit::Fraction, Unit::Bytes].map(|unit| unit.parse(wanted).ok());
     others
         .into_iter()

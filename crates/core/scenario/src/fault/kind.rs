@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use rumormill_protocol::{
     choices,
-    settings::{As, DAY, Fraction, FractionFrom, HOUR, Integer, MINUTE, Span},
+    settings::{As, ByteSize, DAY, Fraction, FractionFrom, HOUR, MINUTE, Span},
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -252,7 +252,7 @@ pub struct FaultSettings {
     #[serde(with = "Span::<0, MINUTE>")]
     pub delay: Duration,
     /// Largest UDP payload that gets through, in bytes. Use 0 to allow only TCP.
-    #[serde(with = "Integer::<0, 65_535>")]
+    #[serde(with = "ByteSize::<0, 65_535>")]
     pub max_udp_bytes: usize,
     /// Relative clock drift. At 0.1 a clock advances 1.1 s per second, and at -0.5 it runs at half speed.
     #[serde(with = "As::<FractionFrom<-90>>")]

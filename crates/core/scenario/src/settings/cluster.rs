@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use rumormill_protocol::{
     MAX_VALUE_BYTES, choices,
-    settings::{As, DAY, HOUR, Integer, SECOND, Span},
+    settings::{As, ByteSize, DAY, HOUR, Integer, SECOND, Span},
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -46,14 +46,14 @@ pub struct ClusterSettings {
     pub keys_per_node: usize,
     /// Total size of the values that each node owns, in bytes. Sets `keys_per_node` based on the mean value
     /// size.
-    #[serde(with = "Integer::<0, { 1 << 30 }>")]
+    #[serde(with = "ByteSize::<0, { 1 << 30 }>")]
     pub(crate) state_bytes: Option<usize>,
     /// Size of each initial value, in bytes. Defaults to `workload.write_bytes` if you set that key.
     #[default(128)]
-    #[serde(with = "Integer::<1, MAX_WRITE_BYTES>")]
+    #[serde(with = "ByteSize::<1, MAX_WRITE_BYTES>")]
     pub value_bytes: usize,
     /// Size of an extra random value per node that never changes, like hash ring tokens, in bytes.
-    #[serde(with = "Integer::<0, MAX_CONSTANT_BYTES>")]
+    #[serde(with = "ByteSize::<0, MAX_CONSTANT_BYTES>")]
     pub constant_bytes: usize,
     /// How long the workload is assumed to have run before a warm boot. Older clusters have higher
     /// version numbers, and therefore larger digests.

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use rumormill_protocol::{
     choices,
-    settings::{As, DAY, Fraction, Integer, Number, Span},
+    settings::{As, ByteSize, DAY, Fraction, Integer, Number, Span},
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -47,7 +47,7 @@ pub struct WorkloadSettings {
     pub writes_per_second: f64,
     /// Size of each written value, in bytes. Defaults to `cluster.value_bytes` if you set that key.
     #[default(128)]
-    #[serde(with = "Integer::<1, MAX_WRITE_BYTES>")]
+    #[serde(with = "ByteSize::<1, MAX_WRITE_BYTES>")]
     pub write_bytes: usize,
     /// Fraction of a key's previous value that a write changes, always in the same place. JSON keeps its
     /// structure and field names. At 100%, each write is an unrelated value.
