@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use rumormill_protocol::Error;
 use rumormill_scenario::{
-    BackendKind, Case, Owners, Phases, RUMORMILL, Rate, ScenarioBuilder, TYPICAL_CPU_PER_PACKET, Values, key,
+    BackendKind, Case, Owners, PRESET_AGE, Phases, RUMORMILL, Rate, ScenarioBuilder, TYPICAL_CPU_PER_PACKET,
+    Values, key,
 };
 
 use crate::plan::{FIRST_RATE, REAL_TIME_LONG_STEP};
@@ -41,7 +42,7 @@ pub const STATE_KEYS: [&str; 2] = [key::OWNERS.path, key::KEYS_PER_NODE.path];
 pub fn add_defaults(builder: &mut ScenarioBuilder, has_full_state: bool) -> Result<(), Error> {
     // Compressible values would hide the limit of a link.
     builder.default_to(key::VALUES, Values::Random)?;
-    builder.default_to(key::AGE, Duration::from_secs(3_600))?;
+    builder.default_to(key::AGE, PRESET_AGE)?;
     builder.default_to(key::COOL_DOWN, Phases::MIN_FULL_COOL_DOWN)?;
     builder.default_to(key::CRASH_ROUND, false)?;
     if !builder.has_value_size() {

@@ -64,7 +64,7 @@ pub use node_selector::NodeSelector;
 pub use paths::shortened;
 pub use plan::FaultPlan;
 pub use planned_fault::PlannedFault;
-pub use preset::{PRESETS, description, presets};
+pub use preset::{PRESET_AGE, PRESETS, description, presets};
 pub use protocols::{DeclaredProtocol, ProtocolSettings, Protocols, RUMORMILL};
 pub use rate::{ParseRateError, Rate};
 pub use recurrence::Recurrence;

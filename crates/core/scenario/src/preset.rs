@@ -1,6 +1,11 @@
 //! The built-in scenarios for `--preset`.
 
+use std::time::Duration;
+
 use rumormill_protocol::Error;
+
+/// The `cluster.age` of all presets and of load tests.
+pub const PRESET_AGE: Duration = Duration::from_secs(3_600);
 
 /// A preset's name and TOML source.
 type BuiltInScenario = (&'static str, &'static str);
@@ -53,4 +58,21 @@ pub(crate) fn text(name: &str) -> Result<&'static str, Error> {
 /// The comment on the first line of a built-in file, which describes it.
 pub fn description(file: &str) -> &str {
     file.lines().next().unwrap_or_default().trim_start_matches("# ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testing;
+
+    #[test]
+    fn all_presets_have_the_same_age() {
+        for name in presets() {
+            assert_eq!(
+                testing::preset(name).finish().expect("a valid preset").cluster.age,
+                PRESET_AGE,
+                "{name}"
+            );
+        }
+    }
 }

@@ -103,6 +103,15 @@ impl Scenario {
         rates.fold(self.workload.writes_per_second, f64::max)
     }
 
+    /// The lowest and the highest write rate of the measured phase, if stages vary it.
+    pub fn staged_rate_range(&self) -> Option<[f64; 2]> {
+        let ramp_start = self.stages.first()?.ramp.then_some(self.workload.writes_per_second);
+        let rates = self.stages.iter().map(|stage| stage.writes_per_second).chain(ramp_start);
+        let lowest = rates.clone().reduce(f64::min)?;
+        let highest = rates.reduce(f64::max)?;
+        (lowest < highest).then_some([lowest, highest])
+    }
+
     /// The number of random writes in the warm-up and the measured phase, before rounding.
     pub fn random_write_count(&self) -> f64 {
         let mut rate = self.workload.writes_per_second;

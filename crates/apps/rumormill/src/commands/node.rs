@@ -65,7 +65,7 @@ pub(crate) struct NodeArgs {
     /// The cluster's secret key
     #[arg(long, value_name = "FILE")]
     key_file: PathBuf,
-    /// Found a cluster, creating the key file if it is missing
+    /// Start a new cluster, creating the key file if it is missing
     #[arg(long)]
     new_cluster: bool,
     /// Nodes to join through, retried until they respond

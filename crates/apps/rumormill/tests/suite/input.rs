@@ -213,9 +213,10 @@ fn repeated_values_in_the_baseline_never_inflate_a_ratio_by_half() {
 fn the_conditions_state_the_rate_per_node_and_the_assumed_history() {
     let dir = dir();
     for (options, expected) in [
-        ("--sync digest", ["10 writes/s (30/min per node)", "1 day of writes (cluster.age)"]),
-        ("--writers 2 --set cluster.age=2h", ["(5/s per writer)", "after 2 h"]),
-        ("--rate 30/h/node --duration 60s", ["(30/h per node)", "of suspicion runs"]),
+        ("--sync digest", ["10 writes/s (30/min per node)", "cluster age 1 day"]),
+        ("--writers 2 --set cluster.age=2h", ["(5/s per writer)", "cluster age 2 h"]),
+        ("--preset writes --set cluster.age=2h", ["writes/s", "cluster age 2 h"]),
+        ("--rate 30/h/node --duration 60s", ["(30/h per node)", "suspicion timeout 6.2 s runs"]),
     ] {
         let line = format!("run --on sim --nodes 20 --quiet --overwrite --out out {options}");
         let text = normalized_stdout(&mut command(dir.path(), &line), 0);

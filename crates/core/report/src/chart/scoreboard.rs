@@ -1,7 +1,9 @@
 //! The scoreboard has a column per metric, in which each row has its value above a histogram or else a bar.
 
 use rumormill_results::{
-    Better, Histogram, Histograms, Metric, Report, Row, Statistic, format::NO_VALUE, units,
+    Better, Histogram, Histograms, Metric, Report, Row, Statistic,
+    format::{NO_VALUE, pluralize},
+    metric, units,
 };
 
 use super::{
@@ -146,10 +148,23 @@ pub(crate) fn column(report: &Report, metric: Metric, labels: RowLabels, size: S
     let samples: u64 = entries.iter().filter_map(|entry| entry.row.samples.of(metric)).sum();
     let drawn: u64 = histograms.iter().map(|histogram| histogram.count()).sum();
     if metric.is_latency() && (1..samples).contains(&drawn) {
-        let missing = units::count(samples - drawn);
-        chart.captions.push(format!("Unfinished or invalid, and not drawn: {missing}."));
+        chart.captions.push(missing_caption(&entries, metric, samples - drawn));
     }
     Some(Chart { svg, ..chart })
+}
+
+/// Says how many samples the histograms lack.
+fn missing_caption(entries: &[Entry<'_>], metric: Metric, count: u64) -> String {
+    let (reason, singular, plural) = match metric.base() {
+        metric::DETECTION => ("undetected", "crash", "crashes"),
+        _ => ("unfinished", "write", "writes"),
+    };
+    let invalid = if entries.iter().all(|entry| entry.row.status.is_valid()) { "" } else { " or invalid" };
+    pluralize(
+        count,
+        &format!("{reason}{invalid} {singular} isn't shown."),
+        &format!("{reason}{invalid} {plural} aren't shown."),
+    )
 }
 
 /// Writes a row's name on the left, and `value` on the right.

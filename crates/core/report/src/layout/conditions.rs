@@ -9,7 +9,7 @@ use rumormill_results::{
     text::list,
     units,
 };
-use rumormill_scenario::{MAX_REAL_FULL_STATE_NODES, PlannedFault, Setting, key, presets};
+use rumormill_scenario::{MAX_REAL_FULL_STATE_NODES, PRESET_AGE, PlannedFault, Setting, key, presets};
 
 use super::{Fact, load};
 
@@ -18,24 +18,14 @@ const MAX_SETTINGS: usize = 6;
 
 pub(super) fn describe(summary: &Summary) -> Vec<Fact> {
     let clusters = summary.conditions();
-    let mut facts = describe_clusters(&clusters);
     let rows = summary.checked_rows();
-    let saved = rows.iter().filter_map(|row| row.metrics.exact(metric::ZSTD_SAVED));
-    let whole_percent = |fraction: f64| format!("{:.0}%", 100.0 * fraction);
-    let limit = if distinct(saved.clone().map(whole_percent)).len() > 1 { "up to " } else { "" };
-    let saved = saved.reduce(f64::max).map(|fraction| format!("{limit}{}", whole_percent(fraction)));
     let strategies = distinct(summary.rows.iter().filter(|row| row.setup.is_some()).map(Row::strategy));
-    for fact in &mut facts {
-        match (fact.label.as_str(), &saved, &strategies[..]) {
-            ("workload", Some(saved), _) => fact.text += &format!("; zstd saves {saved}"),
-            ("gossip", _, [Some(only)]) => fact.text.insert_str(0, &format!("{only}, ")),
-            _ => {}
-        }
-    }
+    let strategy = if let [only] = strategies[..] { only } else { None };
+    let mut facts = cluster_facts(&clusters, strategy, zstd_savings(&rows));
 
     let ages = clusters.iter().filter_map(|cluster| cluster.workload.age_seconds);
     if let Some(age) = range(ages, age).filter(|_| depends_on_age(summary)) {
-        facts.push(Fact::new("history", format!("versions as if after {age} of writes (cluster.age)")));
+        facts.push(Fact::new("history", format!("cluster age {age}")));
     }
     let (stateful, stateless): (Vec<&Row>, _) = rows.iter().partition(|row| row.has_state());
     if !stateful.is_empty() && !stateless.is_empty() {
@@ -62,23 +52,31 @@ pub(super) fn describe(summary: &Summary) -> Vec<Fact> {
 /// The write rate, the state and the kind of nodes, as a sentence.
 pub(super) fn setting(summary: &Summary) -> String {
     let clusters = summary.conditions();
-    let rates = clusters.iter().map(|cluster| cluster.workload.writes_per_second);
-    let rate = nonzero_range(rates, short_number).map_or("No writes".to_owned(), |rate| rate + " writes/s");
+    let Some(nodes) = cluster_sizes(&clusters) else { return String::new() };
     let kinds = distinct(clusters.iter().map(|cluster| kind_of_nodes(cluster)[0])).join(" or ");
-    let state = state(&clusters).map(|size| format!(" that own {size} each")).unwrap_or_default();
-    cluster_sizes(&clusters)
-        .map(|nodes| format!("{rate} on {nodes} {kinds} nodes{state}."))
-        .unwrap_or_default()
+    let state = state(&clusters).map(|size| format!(", each with {size} of state")).unwrap_or_default();
+    match total_rate(&clusters) {
+        Some(rate) => format!("{rate} on {nodes} {kinds} nodes{state}."),
+        None => format!("{nodes} idle {kinds} nodes{state}."),
+    }
+}
+
+fn zstd_savings(rows: &[&Row]) -> Option<String> {
+    let saved = rows.iter().filter_map(|row| row.metrics.exact(metric::ZSTD_SAVED));
+    let percentages = distinct(saved.map(|fraction| (100.0 * fraction).round() as i64));
+    let limit = if percentages.len() > 1 { "up to " } else { "" };
+    Some(format!("zstd saves {limit}{}%", percentages.iter().max()?))
 }
 
 /// Whether `cluster.age` matters because whole digests are sent, or the user rather than a preset has set it.
 fn depends_on_age(summary: &Summary) -> bool {
     let is_built_in =
         matches!(summary.kind, SummaryKind::Load(_)) || presets().any(|preset| preset == summary.scenario);
+    let mut ages = summary.rows.iter().filter_map(|row| row.cluster()?.workload.age_seconds);
+    let is_preset_age = is_built_in && ages.all(|age| age == PRESET_AGE.as_secs_f64());
     let mut settings = summary.rows.iter().flat_map(|row| &row.setup).flat_map(|setup| &setup.settings);
     summary.rows.iter().any(|row| row.strategy() == Some("digest"))
-        || summary.invocation.command.contains("cluster.age")
-        || !is_built_in && settings.any(|setting| setting.key == key::AGE.path)
+        || !is_preset_age && settings.any(|setting| setting.key == key::AGE.path)
 }
 
 /// Says which outages have no detection latency, or that there were none to time.
@@ -109,6 +107,11 @@ fn omits_detection(row: &Row) -> bool {
 /// The cluster, network and workload of these rows, plus their faults, common settings and models if they
 /// have any.
 pub fn describe_clusters(clusters: &[&Conditions]) -> Vec<Fact> {
+    cluster_facts(clusters, None, None)
+}
+
+/// `strategy` is the sync strategy, if all clusters have the same.
+fn cluster_facts(clusters: &[&Conditions], strategy: Option<&str>, savings: Option<String>) -> Vec<Fact> {
     if clusters.is_empty() {
         return Vec::new();
     }
@@ -121,8 +124,8 @@ pub fn describe_clusters(clusters: &[&Conditions]) -> Vec<Fact> {
     let mut facts = vec![
         Fact::new("cluster", kinds.collect::<Vec<_>>().join("; ")),
         Fact::new("network", network(clusters)),
-        Fact::new("workload", workload(clusters)),
-        Fact::new("gossip", gossip(clusters)),
+        Fact::new("workload", workload(clusters, savings)),
+        Fact::new("gossip", gossip(clusters, strategy)),
         Fact::new("values", value_files(clusters)),
         Fact::new("trace", distinct(clusters.iter().copied().filter_map(trace)).join("; ")),
         Fact::new("events", faults(clusters)),
@@ -132,7 +135,12 @@ pub fn describe_clusters(clusters: &[&Conditions]) -> Vec<Fact> {
     ];
 
     let caveats = distinct(clusters.iter().filter_map(|cluster| cluster.limitations.as_ref()));
-    facts.extend(caveats.into_iter().map(|text| Fact::new("caveat", text)));
+    for &caveat in &caveats {
+        // A row that combines two features has the limitations of both.
+        if !caveats.iter().any(|&other| other != caveat && other.contains(caveat)) {
+            facts.push(Fact::new("caveat", caveat));
+        }
+    }
     facts.extend(omitted_recovery(clusters).map(|text| Fact::new("caveat", text)));
     if clusters.iter().filter_map(|cluster| cluster.trace).any(|trace| trace.lacks_snapshot) {
         facts.push(Fact::new("caveat", "the trace has no snapshot, so only the keys it wrote are counted"));
@@ -186,15 +194,18 @@ fn nodes(clusters: &[&Conditions]) -> Option<String> {
     Some(format!("{text} ({method})"))
 }
 
-fn gossip(clusters: &[&Conditions]) -> String {
+fn gossip(clusters: &[&Conditions], strategy: Option<&str>) -> String {
     let all = clusters.iter().map(|cluster| cluster.gossip);
     let peers = counted(all.clone().filter_map(|gossip| gossip.fanout), "peer", "peers");
     let interval = range(all.clone().filter_map(|gossip| gossip.interval_seconds), time);
     let suspicion = range(all.filter_map(|gossip| gossip.suspicion_seconds), time);
 
     let mut parts = Vec::from_iter(peers.zip(interval).map(|(peers, time)| format!("{peers} every {time}")));
-    parts.extend(suspicion.map(|time| format!("dead after {time} of suspicion")));
-    parts.join("; ")
+    parts.extend(suspicion.map(|time| format!("suspicion timeout {time}")));
+    match strategy {
+        Some(strategy) if !parts.is_empty() => format!("{strategy}, {}", parts.join("; ")),
+        _ => parts.join("; "),
+    }
 }
 
 fn network(clusters: &[&Conditions]) -> String {
@@ -237,7 +248,7 @@ fn link_rates<'a>(mut rates: impl Iterator<Item = &'a Option<u64>> + Clone) -> O
     Some(if rates.any(Option::is_none) { limited + " or unlimited" } else { limited })
 }
 
-fn workload(clusters: &[&Conditions]) -> String {
+fn workload(clusters: &[&Conditions], savings: Option<String>) -> String {
     let workloads = clusters.iter().map(|cluster| &cluster.workload);
     let mut parts = Vec::new();
 
@@ -260,24 +271,35 @@ fn workload(clusters: &[&Conditions]) -> String {
             range(workloads.map(|workload| workload.changed_fraction.unwrap_or(1.0)), units::percent);
         parts.extend(changed.map(|fraction| format!("{fraction} changed per overwrite")));
     }
-    parts.join(", ")
+    parts.join(", ") + &savings.map(|savings| format!("; {savings}")).unwrap_or_default()
+}
+
+/// The lowest and the highest cluster-wide write rate.
+fn rates(cluster: &Conditions) -> [f64; 2] {
+    cluster.workload.rate_range.unwrap_or([cluster.workload.writes_per_second; 2])
+}
+
+/// The cluster-wide rate with its unit, or `None` without writes.
+fn total_rate(clusters: &[&Conditions]) -> Option<String> {
+    let rate = nonzero_range(clusters.iter().copied().flat_map(rates), short_number)?;
+    let noun = if rate == "1" { "write" } else { "writes" };
+    Some(format!("{rate} {noun}/s"))
 }
 
 /// The cluster-wide rate and each writer's part of it, or `None` without writes.
 fn write_rate(clusters: &[&Conditions]) -> Option<String> {
-    let total =
-        nonzero_range(clusters.iter().map(|cluster| cluster.workload.writes_per_second), short_number)?;
-    let per_writer = clusters.iter().map(|cluster| {
+    let total = total_rate(clusters)?;
+    let per_writer = clusters.iter().flat_map(|cluster| {
         let workload = &cluster.workload;
         let writers = workload.live_writers.unwrap_or(workload.writers.unwrap_or(cluster.nodes) as f64);
-        if writers > 0.0 { workload.writes_per_second / writers } else { 0.0 }
+        rates(cluster).map(|rate| if writers > 0.0 { rate / writers } else { 0.0 })
     });
 
     let has_readers = clusters.iter().any(|cluster| cluster.workload.writers.is_some());
     let noun = if has_readers { "writer" } else { "node" };
     let live =
         if clusters.iter().any(|cluster| cluster.workload.live_writers.is_some()) { "live " } else { "" };
-    Some(format!("{total} writes/s ({} per {live}{noun})", range(per_writer, frequency)?))
+    Some(format!("{total} ({} per {live}{noun})", range(per_writer, frequency)?))
 }
 
 /// Formats a rate per second, minute or hour, as in `6/min`.
@@ -385,6 +407,10 @@ fn common_settings<'a>(rows: impl Iterator<Item = &'a Vec<Setting>> + Clone) -> 
 fn runs(summary: &Summary) -> Option<String> {
     let rows = &summary.rows;
     let durations = rows.iter().filter_map(Row::cluster).map(|cluster| cluster.measured_seconds);
+    if durations.clone().reduce(f64::max)? == 0.0 {
+        return Some("stopped before measuring".to_owned());
+    }
+
     let samples = rows.iter().map(|row| row.samples).filter(|samples| samples.runs > 0);
     let mut text = format!(
         "{} × {}",

@@ -198,3 +198,21 @@ fn a_threshold_names_its_implied_statistic_and_answers_in_its_unit() {
     assert!(text("convergence-p50 <= 6s").contains("convergence-p50 <= 6s: 2.00 s\n"));
     assert!(text("bandwidth <= 5kbit/s").contains("5kbit/s: 1.00 kB/s (8.00 kbit/s)\n"));
 }
+
+#[test]
+fn the_conditions_describe_unusual_runs() {
+    let conditions = |change: fn(&mut Run)| summary(&[run("delta", 1.0).with(change)]);
+    assert!(conditions(|run| run.conditions.workload.writes_per_second = 1.0).contains("1 write/s"));
+    assert!(
+        conditions(|run| run.conditions.workload.rate_range = Some([5.0, 200.0]))
+            .contains("5 to 200 writes/s")
+    );
+    assert!(conditions(|run| run.conditions.measured_seconds = 0.0).contains("stopped before measuring"));
+}
+
+#[test]
+fn each_caveat_appears_once() {
+    let runs = [("a", "No TLS."), ("b", "No TLS. No hints.")]
+        .map(|(name, text)| run(name, 1.0).with(|run| run.conditions.limitations = Some(text.to_owned())));
+    assert_eq!(summary(&runs).matches("No TLS.").count(), 1);
+}

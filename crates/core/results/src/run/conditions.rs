@@ -136,6 +136,9 @@ impl Gossip {
 pub struct Workload {
     /// The rate at which writes were offered to the whole cluster.
     pub writes_per_second: f64,
+    /// The lowest and the highest rate, if stages vary it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub rate_range: Option<[f64; 2]>,
     /// The number of nodes that write, unless all do.
     pub writers: Option<u64>,
     /// The mean number of writers that are up, unless it is constant.
@@ -273,6 +276,7 @@ impl Conditions {
             gossip: Gossip::new(case),
             workload: Workload {
                 writes_per_second: writes / phases.measure.as_secs_f64(),
+                rate_range: case.staged_rate_range(),
                 writers: (writers < cluster.nodes).then_some(writers as u64),
                 live_writers: case.mean_live_writers(),
                 values: if is_recorded { "trace" } else { workload.values.name() }.to_owned(),

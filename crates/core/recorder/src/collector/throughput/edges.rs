@@ -5,7 +5,7 @@
 use std::ops::Range;
 
 use rumormill_protocol::Time;
-use rumormill_results::{Problem, Severity::Warning, code, units::percent};
+use rumormill_results::{Problem, Severity::Warning, code};
 use rumormill_scenario::{Case, Values};
 
 use crate::{collector::End, truth::WriteCoverage};
@@ -86,17 +86,17 @@ impl Edges {
             let [longer, needed] =
                 [measured.end - measured.start + needed, needed].map(|time| time.as_secs_f64().ceil());
             let text = format!(
-                "On balance, {} of the deliveries were left until after the measured phase, so bandwidth \
+                "{:.0}% of deliveries arrived after the measurement ended, so bandwidth \
                  is a lower bound. If it ends in a burst, try --duration {longer}s (with stages, add a \
                  quiet one instead). Otherwise, add {needed}s to phases.warm_up, or use --from for a trace.",
-                percent((growth / self.due).min(1.0))
+                100.0 * (growth / self.due).min(1.0)
             );
             Problem::new(Warning, code::LATE_DELIVERIES, text)
         } else {
             let text = format!(
-                "On balance, {} of the deliveries were left over from the warm-up, so bandwidth is \
+                "{:.0}% of deliveries were left over from the warm-up, so bandwidth is \
                  overstated. Measure more writes, or end the warm-up at a quieter moment.",
-                percent(growth / (growth - self.due))
+                100.0 * growth / (growth - self.due)
             );
             Problem::new(Warning, code::WARM_UP_DELIVERIES, text)
         })
