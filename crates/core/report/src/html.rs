@@ -12,7 +12,7 @@ mod table;
 use base64::{Engine, prelude::BASE64_STANDARD};
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 use ring::digest::{SHA256, digest};
-use rumormill_results::{Invocation, is_hidden};
+use rumormill_results::{Invocation, is_hidden, text::unbreakable_words};
 
 use crate::{
     chart::style::stylesheet,
@@ -93,8 +93,8 @@ impl Page {
                 @if let Some(bar) = &self.progress { (bar) }
                 span #status.(tone_class(self.progress.is_none().then(|| layout.tone()))) { (status) }
             }
-            h1 { (layout.title) }
-            p { (layout.setting) " " (layout.remark) }
+            h1 { (prose(&layout.title)) }
+            p { (prose(&layout.setting)) " " (prose(&layout.remark)) }
             (notices(layout, Tone::Bad))
             div #lead { (self.lead) }
             (notices(layout, Tone::Warning))
@@ -104,7 +104,7 @@ impl Page {
                 @if !passed.is_empty() {
                     div {
                         dt { "checks" }
-                        @for line in passed { dd { span.good { (line.marker) } " " (line.text) } }
+                        @for line in passed { dd { span.good { (line.marker) } " " (prose(&line.text)) } }
                     }
                 }
             }
@@ -118,7 +118,7 @@ fn notices(layout: &Layout, tone: Tone) -> Markup {
     html! {
         @if !lines.is_empty() {
             ul.card.notices.(tone_class(Some(tone))) {
-                @for line in lines { li { (line.marker) " " span { (line.text) } } }
+                @for line in lines { li { (line.marker) " " span { (prose(&line.text)) } } }
             }
         }
     }
@@ -148,7 +148,17 @@ fn blocks_card(blocks: &[Block]) -> Markup {
 }
 
 fn facts(facts: &[Fact]) -> Markup {
-    html! { @for fact in facts { div { dt { (fact.label) } dd { (fact.text) } } } }
+    html! { @for fact in facts { div { dt { (fact.label) } dd { (prose(&fact.text)) } } } }
+}
+
+/// Text that doesn't wrap between a number and its unit. Unlike no-break spaces, spans keep it searchable.
+fn prose(text: &str) -> Markup {
+    html! {
+        @for (index, words) in unbreakable_words(text).iter().enumerate() {
+            @if index > 0 { " " }
+            @if let [word] = words[..] { (word) } @else { span.nowrap { (words.join(" ")) } }
+        }
+    }
 }
 
 /// A section that opens on click, or nothing if it would be empty.
@@ -172,5 +182,10 @@ mod tests {
         assert!(page.starts_with(BEGINNING), "{page}");
         assert!(page.contains("<title>OK a b</title>"), "{page}");
         assert!(page.contains("<pre>c d\n&lt;e&gt;</pre>"), "{page}");
+    }
+
+    #[test]
+    fn a_number_stays_with_its_unit() {
+        assert_eq!(prose("3 nodes < 5 ms").into_string(), r#"3 nodes &lt; <span class="nowrap">5 ms</span>"#);
     }
 }

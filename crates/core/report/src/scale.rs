@@ -67,6 +67,18 @@ impl Scale {
         }
     }
 
+    /// Extends the scale so that the last of its [`ticks`](Self::ticks) is at its upper end.
+    pub(crate) fn ending_on_tick(self, target_count: usize) -> Self {
+        match self {
+            Self::Linear(low, high) if low < high => {
+                let step = round_step((high - low) / target_count.max(1) as f64);
+                Self::Linear(low, (high / step * 0.999).ceil() * step)
+            }
+            Self::Log(low, high) => Self::Log(low, 10.0_f64.powf(high.log10().ceil())),
+            _ => self,
+        }
+    }
+
     /// What to append to the title of an axis.
     pub(crate) const fn note(self) -> &'static str {
         if matches!(self, Self::Log(..)) { " (log)" } else { "" }
@@ -136,7 +148,7 @@ fn linear_ticks(low: f64, high: f64, target_count: usize) -> Vec<f64> {
     }
 
     let first = (low / step).ceil();
-    let count = ((high / step).floor() - first).max(0.0) as usize;
+    let count = ((high / step + 1e-9).floor() - first).max(0.0) as usize;
     (0..=count).map(|position| (first + position as f64) * step).collect()
 }
 
@@ -153,7 +165,7 @@ fn log_ticks(low: f64, high: f64, target_count: usize) -> Vec<f64> {
     let ticks = &all[fits];
     if ticks.len() > target_count + 1 {
         let every = ticks.len().div_ceil(target_count.max(1));
-        return ticks.iter().step_by(every).copied().collect();
+        return ticks.iter().rev().step_by(every).rev().copied().collect();
     }
     if ticks.len() < 2 { all[0].clone() } else { ticks.clone() }
 }
@@ -188,5 +200,17 @@ mod tests {
         near(Scale::Log(0.009, 1.1).ticks(2), &[0.01, 0.1, 1.0]);
         near(Scale::Log(0.9, 12.0).ticks(6), &[1.0, 2.0, 5.0, 10.0]);
         near(Scale::Nines(3.0).ticks(9), &[0.0, 0.5, 0.9, 0.99, 0.999]);
+    }
+
+    #[test]
+    fn an_extended_scale_has_a_tick_beyond_its_values() {
+        for high in [0.29, 5.4, 10.5, 130.0] {
+            for count in 2..8 {
+                for scale in [Scale::Linear(0.0, high), Scale::Log(0.002, high)] {
+                    let ticks = scale.ending_on_tick(count).ticks(count);
+                    assert!(ticks.last() >= Some(&high), "{scale:?}: {ticks:?}");
+                }
+            }
+        }
     }
 }

@@ -7,7 +7,7 @@ use crate::printable;
 /// The line width of prose, in columns, if the output is not a terminal.
 pub const WIDTH: usize = 100;
 
-const NO_BREAK_SPACE: char = '\u{a0}';
+const NO_BREAK_SPACE: &str = "\u{a0}";
 
 /// Returns the display width of `text`, assuming one column per character.
 pub fn width(text: &str) -> usize {
@@ -33,13 +33,16 @@ pub fn paragraph(columns: usize, first: &str, text: &str) -> String {
         .word_splitter(WordSplitter::NoHyphenation);
 
     let text = printable(&text.replace(['\n', '\t'], " "));
-    let mut joined = String::new();
-    for word in text.split_whitespace() {
-        let is_bound = joined.ends_with(|last: char| last.is_ascii_digit()) && is_unit(word);
-        joined.push(if is_bound { NO_BREAK_SPACE } else { ' ' });
-        joined += word;
-    }
-    textwrap::fill(joined.trim_start(), options).trim_end().replace(NO_BREAK_SPACE, " ") + "\n"
+    let words = unbreakable_words(&text).into_iter().map(|words| words.join(NO_BREAK_SPACE));
+    textwrap::fill(&Vec::from_iter(words).join(" "), options).trim_end().replace(NO_BREAK_SPACE, " ") + "\n"
+}
+
+/// Groups the words that must share a line: each is on its own, except for a number and its unit.
+pub fn unbreakable_words(text: &str) -> Vec<Vec<&str>> {
+    let words: Vec<_> = text.split_whitespace().collect();
+    let groups =
+        words.chunk_by(|word, next| word.ends_with(|last: char| last.is_ascii_digit()) && is_unit(next));
+    groups.map(<[_]>::to_vec).collect()
 }
 
 fn is_unit(word: &str) -> bool {

@@ -103,12 +103,13 @@ pub(crate) fn column(report: &Report, metric: Metric, labels: RowLabels, size: S
         return None;
     }
 
-    let scale = shared_scale(metric, &histograms);
+    let tick_count = (size.width / TICK_SPACING) as usize;
+    let scale = shared_scale(metric, &histograms).ending_on_tick(tick_count);
     let largest = entries.iter().map(|entry| entry.row.metrics.or_zero(metric)).fold(0.0, f64::max);
     let height = row_height(report, size);
     let bottom = height * entries.len() as f64;
     let mut svg = Svg::new(size.width, bottom + AXIS_HEIGHT);
-    let ticks = scale.ticks((size.width / TICK_SPACING) as usize).into_iter();
+    let ticks = scale.ticks(tick_count).into_iter();
     let ticks: Vec<_> =
         ticks.map(|tick| (scale.position(tick) * size.width, tick_label(metric.unit, tick))).collect();
 

@@ -172,18 +172,25 @@ impl Svg {
         self.put("tspan", "tick", &format!(r#"dx="6" font-weight="normal">{suffix}</tspan></text>"#));
     }
 
-    /// Draws vertical grid lines and their labels, skipping labels that would overlap.
+    /// Draws vertical grid lines and their labels, skipping labels that would overlap, but never the last.
     pub(super) fn axis(&mut self, ticks: impl IntoIterator<Item = (f64, String)>, (top, bottom): (f64, f64)) {
-        let mut end = f64::NEG_INFINITY;
-        for (x, label) in ticks {
+        let mut labels: Vec<(f64, String, f64)> = Vec::new();
+        let mut ticks = ticks.into_iter().peekable();
+        while let Some((x, label)) = ticks.next() {
             self.line("grid", (x, top), (x, bottom));
             let (left, right) = extent(Anchor::Middle, x, &label);
             // Labels at the sides are moved inwards.
             let moved = (right - self.width).max(0.0) + left.min(0.0);
-            if left - moved >= end {
-                self.text("tick", Anchor::Middle, (x, bottom + 15.0), &label);
-                end = right - moved + GAP;
+            if ticks.peek().is_none() {
+                labels.retain(|&(.., end)| left - moved >= end);
             }
+            if labels.last().is_none_or(|&(.., end)| left - moved >= end) {
+                labels.push((x, label, right - moved + GAP));
+            }
+        }
+
+        for (x, label, _) in labels {
+            self.text("tick", Anchor::Middle, (x, bottom + 15.0), &label);
         }
     }
 

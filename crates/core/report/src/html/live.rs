@@ -9,7 +9,7 @@ use crate::{
     layout::{Block, Layout, Table},
 };
 
-/// Renders the timeline, each track's latest sample and any other `charts`. `done` is the overall progress
+/// Renders each track's latest sample, the timeline and any other `charts`. `done` is the overall progress
 /// from 0 to 1, if it is known.
 ///
 /// The page replaces its content with the response to `GET update` until that is a final report.
@@ -26,8 +26,8 @@ pub fn live_page(layout: &Layout, done: Option<f64>, charts: &[Drawing<'_>], tim
     );
     table.column(["live", "nodes"], latest().map(|at| Some(units::count(at?.nodes_up))));
 
-    let body = html! { (chart_grid(charts)) (blocks_card(&[Block::Table(table)])) };
+    let body = html! { (report::timeline(timeline)) (chart_grid(charts)) };
     let percent = done.map(|done| format!(" {:.0}%", 100.0 * done)).unwrap_or_default();
     let progress = Some(html! { progress value=[done] {} (percent) });
-    Page { lead: report::timeline(timeline), body, progress, ..Page::default() }.render(layout)
+    Page { lead: blocks_card(&[Block::Table(table)]), body, progress, ..Page::default() }.render(layout)
 }
