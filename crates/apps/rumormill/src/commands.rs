@@ -5,7 +5,7 @@ mod check;
 mod compare;
 mod diff;
 mod epidemic;
-mod help;
+pub(crate) mod help;
 mod hunt;
 mod keys;
 mod load;
@@ -55,10 +55,11 @@ Ctrl-C shortens a run and reports what it measured, with the status STOPPED. Pre
 at least one second to exit immediately.";
 
 /// The command headings in the top-level help.
-const GROUPS: [(&str, &[&str]); 3] = [
+const GROUPS: [(&str, &[&str]); 4] = [
     ("Measure", &["run", "compare", "load"]),
-    ("Analyze", &["diff", "report", "hunt", "epidemic"]),
-    ("Utilities", &["node", "keys", "check", "completions"]),
+    ("Analyze", &["diff", "report"]),
+    ("Utilities", &["keys", "completions"]),
+    ("Advanced", &["hunt", "epidemic", "node", "check"]),
 ];
 
 const TEMPLATE: &str = "\
@@ -76,7 +77,7 @@ fn groups() -> String {
         text += &format!("{purpose}:\n");
         for command in names.iter().filter_map(|name| parser.find_subcommand(name)) {
             let about = command.get_about().map(ToString::to_string).unwrap_or_default();
-            text += &format!("  {:<12} {about}\n", command.get_name());
+            text += &output::paragraph(&format!("  {:<12} ", command.get_name()), &about);
         }
         text.push('\n');
     }
@@ -125,7 +126,9 @@ pub(crate) enum CliCommand {
     #[command(
         after_help = hunt::EXAMPLES,
         after_long_help = long_help(hunt::EXAMPLES, hunt::DETAILS),
-        mut_arg("duration", hide)
+        mut_arg("duration", hide),
+        mut_arg("nodes", |option| option.help("Cluster size [default: 3 and 8]").long_help(None)),
+        mut_arg("rate", |option| option.help("Cluster-wide writes per second").long_help(None))
     )]
     Hunt(hunt::HuntArgs),
     /// Test a program's recipe or a library adapter
@@ -152,7 +155,11 @@ pub(crate) enum CliCommand {
 }
 
 fn long_help(examples: &str, details: &str) -> String {
-    format!("{examples}\n\n{details}")
+    // clap keeps line breaks, which would leave prose ragged in a narrow terminal. Indented lists need theirs.
+    let paragraphs = details
+        .split("\n\n")
+        .map(|text| if text.contains("\n ") { text.to_owned() } else { text.replace('\n', " ") });
+    format!("{examples}\n\n{}", Vec::from_iter(paragraphs).join("\n\n"))
 }
 
 /// Hides a shared option that a command doesn't support. It is still parsed, so that the command can reject
@@ -340,6 +347,20 @@ mod tests {
                     assert!(suggestions::has_option(command, option), "{name} is missing --{option}");
                 }
             }
+        }
+    }
+
+    #[test]
+    fn help_wraps_in_a_narrow_terminal() {
+        let parser = help::decorate(Arguments::command(), &crate::standard_registry()).term_width(80);
+        for flag in ["-h", "--help"] {
+            let help = parser
+                .clone()
+                .try_get_matches_from(["rumormill", "run", flag])
+                .expect_err("help")
+                .to_string();
+            assert!(help.lines().all(|line| line.chars().count() <= 80), "{help}");
+            assert!(help.contains("--runs"), "{help}");
         }
     }
 }

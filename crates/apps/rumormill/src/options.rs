@@ -141,7 +141,7 @@ pub(crate) struct RunOptions {
     ///
     /// Defaults to 3 for simulated or stepped runs of up to 300 nodes and 5 minutes, and to 1 otherwise. Sets
     /// `repetitions`.
-    #[arg(long, alias = "runs", value_name = "R", allow_negative_numbers = true)]
+    #[arg(long, visible_alias = "runs", value_name = "R", allow_negative_numbers = true)]
     pub(crate) repetitions: Option<String>,
     /// Fail unless this holds, such as 'detection-p99 <= 15s'
     ///

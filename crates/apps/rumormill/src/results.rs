@@ -62,6 +62,16 @@ impl SavedResult {
         Ok(Self { content, directory: has_own_name.then(|| parent.to_owned()) })
     }
 
+    /// The directory, unless this is a single run or a renamed copy.
+    pub(crate) fn summary_directory(&self) -> Option<PathBuf> {
+        match self.content {
+            Content::Summary(_) => {
+                self.directory.clone().filter(|directory| directory.join(Summary::FILE).exists())
+            }
+            Content::Run(_) => None,
+        }
+    }
+
     /// `None` for a single run.
     pub(crate) fn into_summary(self) -> Option<Summary> {
         match self.content {

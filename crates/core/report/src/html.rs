@@ -32,6 +32,12 @@ pub(crate) const BEGINNING: &str = concat!(
     r#"<meta name="color-scheme" content="light dark">"#,
 );
 
+/// The origin of a saved report, from the summary that it embeds for scripts.
+pub fn embedded_invocation(page: &str) -> Option<Invocation> {
+    let (_, rest) = page.split_once(r#"id="summary">"#)?;
+    serde_json::from_str(rest.split_once("</script>")?.0).ok()
+}
+
 /// The parts of a page that don't come from its [`Layout`].
 #[derive(Default)]
 struct Page {

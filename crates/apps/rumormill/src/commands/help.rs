@@ -20,6 +20,7 @@ const INDENT_COLUMNS: usize = 10;
 pub(super) fn decorate(parser: Command, registry: &Registry) -> Command {
     // `mut_subcommand` and `mut_arg` would change the order of commands and arguments.
     parser
+        .term_width(output::line_width())
         .mut_subcommands(|command| command.mut_args(|option| with_long_help(with_heading(option), registry)))
 }
 
@@ -34,14 +35,31 @@ fn with_heading(option: Arg) -> Arg {
         | "thresholds" => "Execution",
         "faults" | "budget" | "invariants" | "threshold" | "min_effect" | "only" => "Checks",
         "plot" | "title" | "chart" | "metric" | "x" | "y" => "Plotting",
-        "junit" | "out" | "json" | "markdown" | "schema" | "quiet" | "all_metrics" | "overwrite"
-        | "resume" | "print" | "watch" => "Output",
+        _ if is_output(&option) => "Output",
         _ => return option,
     };
     option.help_heading(heading)
 }
 
-/// Appends the possible values to an option's `--help` text and wraps it. `-h` keeps one line per option.
+/// Whether an option only decides where the result goes and what is printed.
+pub(crate) fn is_output(option: &Arg) -> bool {
+    const IDS: [&str; 11] = [
+        "junit",
+        "out",
+        "json",
+        "markdown",
+        "schema",
+        "quiet",
+        "all_metrics",
+        "overwrite",
+        "resume",
+        "print",
+        "watch",
+    ];
+    IDS.contains(&option.get_id().as_str())
+}
+
+/// Appends the possible values to an option's `--help` text. `-h` keeps one line per option.
 fn with_long_help(option: Arg, registry: &Registry) -> Arg {
     let mut help = option.get_long_help().or(option.get_help()).map(ToString::to_string).unwrap_or_default();
     let values = possible_values(&option, registry);
@@ -50,14 +68,13 @@ fn with_long_help(option: Arg, registry: &Registry) -> Arg {
     }
 
     let columns = output::line_width().saturating_sub(INDENT_COLUMNS);
-    let mut wrapped: String = help.lines().map(|line| paragraph(columns, "", line)).collect();
     if option.get_id() == "sync" {
-        wrapped += "\nPossible values:\n";
+        help += "\n\nPossible values:\n";
         for sync in SyncStrategy::all() {
-            wrapped += &paragraph(columns, "- ", &format!("{sync}: {}", sync.description()));
+            help += &paragraph(columns, "- ", &format!("{sync}: {}", sync.description()));
         }
     }
-    option.long_help(wrapped.trim_end().to_owned())
+    option.long_help(help.trim_end().to_owned())
 }
 
 fn possible_values<'a>(option: &Arg, registry: &'a Registry) -> Vec<&'a str> {

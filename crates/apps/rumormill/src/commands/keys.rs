@@ -23,7 +23,7 @@ Set keys in a scenario file or with `--set KEY=VALUE`. To see a complete scenari
 
 #[derive(Debug, Args)]
 pub(crate) struct KeysArgs {
-    /// A key, table or word to look up, or `metrics` to list the metrics
+    /// A key, table, metric or word to look up, or `metrics` to list the metrics
     #[arg(value_name = "WORD")]
     pub(crate) word: Option<String>,
     /// Show this protocol's node keys [default: rumormill, or all in a search]
@@ -68,13 +68,16 @@ pub(crate) fn text(args: &KeysArgs, protocols: &Protocols) -> Result<String, Err
     }
 
     let word = args.word.as_deref().unwrap_or_default();
-    let mut found = search(word, protocols).map_err(|error| {
-        if Metric::find(word).is_some() {
-            return Error::input(format!("`{word}` is a metric, not a scenario key"))
-                .hint("`rumormill keys metrics --all` describes all metrics");
+    let definition = Metric::find(word).map(metrics::definition);
+    let mut found = match (search(word, protocols), &definition) {
+        (Ok(found), _) => found,
+        (Err(_), Some(definition)) if !args.json => return Ok(definition.clone()),
+        (Err(error), _) => {
+            return Err(
+                error.hint("`rumormill keys` lists all keys, and `rumormill keys metrics` the metrics")
+            );
         }
-        error.hint("`rumormill keys` lists all keys, and `rumormill keys metrics` the metrics")
-    })?;
+    };
     // A word that is also the name of a top-level key, such as `seed`, remains a search.
     let is_named = |key: &ScenarioKey| {
         !table(key).is_empty() && (key.path == word || key.path.starts_with(&format!("{word}.")))
@@ -100,7 +103,7 @@ pub(crate) fn text(args: &KeysArgs, protocols: &Protocols) -> Result<String, Err
     if word.is_empty() {
         return Ok(overview(&found));
     }
-    Ok(found.iter().map(lines).collect::<Vec<_>>().join("\n"))
+    Ok(definition.into_iter().chain(found.iter().map(lines)).collect::<Vec<_>>().join("\n"))
 }
 
 /// One line per key, grouped by table.
@@ -255,7 +258,9 @@ mod tests {
         assert!(loss.contains("fault.loss\n"), "{loss}");
         assert!(!loss.contains("phases."), "{loss}");
         assert!(search("xyzzy").is_err());
-        assert!(search("leaderless").is_err_and(|error| error.to_string().contains("is a metric")));
+        for name in ["delivery", "bandwidth"] {
+            assert!(search(name).is_ok_and(|text| text.starts_with(&format!("{name} (metric)"))));
+        }
 
         for (word, prefix) in [("network.loss", "network.loss ="), ("phases", "phases.")] {
             let details = search(word).expect("some keys match");

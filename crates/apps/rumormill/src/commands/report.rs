@@ -8,14 +8,19 @@ use std::{
 use clap::Args;
 use rumormill_protocol::Error;
 use rumormill_report::{
-    Detail, Export, HTML, Layout, MAIN_HISTOGRAMS, chart::Plot, is_export, summary_files,
+    Detail, Export, HTML, Layout, MAIN_HISTOGRAMS, chart::Plot, html::embedded_invocation, is_export,
+    summary_files,
 };
-use rumormill_results::{Metric, Report, Status, Summary, SummaryKind, printable, text::width};
+use rumormill_results::{Metric, Report, SummaryKind, printable, text::width};
 use rumormill_sweep::files::{RunDirectory, confined};
-use serde::Deserialize;
 
 use crate::{
-    exit_code::SUCCESS, options::metrics, plot::save_chart, results::SavedResult, sweep, terminal::output,
+    exit_code::SUCCESS,
+    options::metrics,
+    plot::save_chart,
+    results::{SavedResult, read_summary},
+    sweep,
+    terminal::output,
 };
 
 pub(crate) const EXAMPLES: &str = "\
@@ -95,19 +100,30 @@ pub(crate) fn run(args: &ReportArgs) -> Result<u8, Error> {
     let Some(path) = &args.directory else { return output::print(&text()).map(|()| SUCCESS) };
 
     let saved = SavedResult::open(path)?;
-    let whole_result = saved.directory.clone().filter(|directory| directory.join(Summary::FILE).exists());
+    let whole_result = saved.summary_directory();
     let report = saved.into_report()?;
 
     let detail = Detail::new(args.all_metrics);
     match (&args.plot, whole_result) {
         (Some(file), _) => plot(&report, file, args)?,
-        (None, Some(directory)) => restore_and_print(&report, &directory, detail)?,
+        (None, Some(directory)) if !has_foreign_page(&report, &directory) => {
+            restore_and_print(&report, &directory, detail)?;
+        }
         // The directory of a finished run never changes, and a copied file has none.
-        (None, None) => {
+        (None, _) => {
             output::print_summary(&Layout::new(&report, detail), Vec::new(), path.display().to_string())?;
         }
     }
     Ok(SUCCESS)
+}
+
+/// Whether the directory has another result's HTML report, which this one lacks the data to replace.
+fn has_foreign_page(report: &Report, directory: &Path) -> bool {
+    if report.has_all_chart_data() && report.summary.kind != SummaryKind::Diff {
+        return false;
+    }
+    let Ok(Some(page)) = confined::read_if_present(directory, HTML) else { return false };
+    embedded_invocation(&String::from_utf8_lossy(&page)).as_ref() != Some(&report.summary.invocation)
 }
 
 fn restore_and_print(report: &Report, directory: &Path, detail: Detail) -> Result<(), Error> {
@@ -207,34 +223,26 @@ fn save(file: &Path, drawn: Option<String>, why: Error) -> Result<(), Error> {
     output::print(&format!("Saved {}\n", file.display()))
 }
 
-/// The fields of `summary.json` that the list shows.
-#[derive(Deserialize)]
-struct Entry {
-    started_at: String,
-    command: String,
-    status: Status,
-}
-
 /// One line per result in `runs/`, oldest first. Directories without a readable summary are skipped.
 fn text() -> String {
     let directories = fs::read_dir(RUNS).into_iter().flatten().flatten().map(|entry| entry.path());
     let mut results: Vec<_> =
         directories.filter_map(|path| Some((read(&path)?, path.display().to_string()))).collect();
-    results.sort_by_key(|(entry, directory)| (entry.started_at.clone(), directory.clone()));
+    results.sort_by_key(|(layout, directory)| (layout.invocation.started_at.clone(), directory.clone()));
 
     let Some(directory_width) = results.iter().map(|(_, directory)| width(directory)).max() else {
         return format!("No results in {RUNS}/ yet. Create one with rumormill run, compare or load.\n");
     };
 
-    let mut text = format!("{:20}  {:7}  {:directory_width$}  command\n", "date", "status", "path");
-    for (Entry { started_at, command, status }, directory) in results {
-        text += &printable(&format!("{started_at:20}  {status:7}  {directory:directory_width$}  {command}"));
+    let mut text = format!("{:directory_width$}  {:7}  result\n", "path", "status");
+    for (Layout { status, title, .. }, directory) in results {
+        text += &printable(&format!("{directory:directory_width$}  {:7}  {title}", status.to_string()));
         text.push('\n');
     }
     text
 }
 
-fn read(directory: &Path) -> Option<Entry> {
-    let content = confined::read_if_present(directory, Summary::FILE).ok()??;
-    serde_json::from_slice(&content).ok()
+fn read(directory: &Path) -> Option<Layout> {
+    let summary = read_summary(directory).ok()??;
+    Some(Layout::new(&Report { summary, ..Report::default() }, Detail::Summary))
 }

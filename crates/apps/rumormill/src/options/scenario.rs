@@ -43,14 +43,14 @@ impl Source {
 /// Overrides for individual scenario keys. Numbers stay strings because the scenario builder parses them.
 #[derive(Clone, Debug, Default, Args)]
 pub(crate) struct ScenarioOptions {
-    /// Cluster size, or a list to sweep, such as 100,1k,10k
+    /// Cluster size, or a sweep such as 100,1k,10k [default: 100]
     ///
     /// Sets `cluster.nodes`.
     #[arg(short, long, value_name = "N", allow_negative_numbers = true)]
     pub(crate) nodes: Option<String>,
-    /// Duration of the measured phase, such as 30s
+    /// Duration of the measured phase [default: 35s]
     ///
-    /// Sets `phases.measure`.
+    /// The default grows to cover faults and low write rates. Sets `phases.measure`.
     #[arg(
         short,
         long,
@@ -60,7 +60,7 @@ pub(crate) struct ScenarioOptions {
         value_parser = time
     )]
     pub(crate) duration: Option<Duration>,
-    /// Cluster-wide writes per second, such as 10 or 1/min/node
+    /// Cluster-wide writes/s, such as 50 or 1/min/node [default: 10]
     ///
     /// Rates that end in /node are per writer, and 1,10,100 is a sweep. Sets `workload.writes_per_second`.
     #[arg(long, value_name = "N", allow_negative_numbers = true)]

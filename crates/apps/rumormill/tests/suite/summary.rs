@@ -8,6 +8,8 @@ use std::{
     time::Instant,
 };
 
+use rumormill_report::{Detail, Layout};
+use rumormill_results::Report;
 use serde_json::Value;
 use tempfile::TempDir;
 
@@ -225,7 +227,7 @@ fn both_csv_files_have_the_same_metrics_and_agree_with_the_json() {
 }
 
 #[test]
-fn report_without_a_directory_lists_each_result_with_its_date_command_and_status() {
+fn report_without_a_directory_lists_each_result_with_its_status_and_title() {
     let dir = dir();
     let results = [("--seed 7", 0), ("--threshold bandwidth<1B/s", 1)]
         .map(|(option, code)| json(&run(&dir, &format!("run {TINY} --json {option}"), code)));
@@ -233,13 +235,24 @@ fn report_without_a_directory_lists_each_result_with_its_date_command_and_status
     let text = run(&dir, "report", 0);
     assert!(entries(&dir.path().join("runs")).iter().all(|name| text.contains(name)), "{text}");
     for summary in results {
-        let [started_at, command, status] =
-            ["started_at", "command", "status"].map(|key| summary[key].as_str().expect("text"));
-        let (date, _) = started_at.split_once('T').expect("a timestamp");
-        assert!(
-            text.lines().any(|line| [date, status, command].iter().all(|part| line.contains(part))),
-            "{text}"
-        );
+        let report =
+            Report { summary: serde_json::from_value(summary).expect("a summary"), ..Report::default() };
+        let Layout { status, title, .. } = Layout::new(&report, Detail::Summary);
+        assert!(text.contains(&format!("  {:7}  {title}\n", status.to_string())), "{text}");
+    }
+}
+
+#[test]
+fn report_does_not_name_the_page_of_another_result() {
+    let dir = dir();
+    for seed in [1, 2] {
+        run(&dir, &format!("run {TINY} --seed {seed} --out {seed}"), 0);
+    }
+    fs::copy(dir.path().join("1/report.html"), dir.path().join("report.html")).expect("writable");
+    for seed in [1, 2] {
+        fs::write(dir.path().join("summary.json"), read(&dir, &format!("{seed}/summary.json")))
+            .expect("writable");
+        assert_eq!(run(&dir, "report summary.json", 0).contains("report.html"), seed == 1);
     }
 }
 
@@ -259,10 +272,7 @@ fn the_summary_records_its_origin_but_no_outside_paths() {
         assert!(!text.contains(&*name), "{name} in {text}");
     }
     let summary = json(&text);
-    assert_eq!(
-        summary["command"],
-        format!("rumormill run {TINY} .../mine.toml --values .../values.txt --out .../out")
-    );
+    assert_eq!(summary["command"], format!("rumormill run {TINY} .../mine.toml --values .../values.txt"));
     assert_eq!(summary["schema_version"], 5);
     assert!(humantime::parse_rfc3339(summary["started_at"].as_str().expect("text")).is_ok());
     assert!(run(&dir, "--version", 0).split_whitespace().any(|word| summary["version"] == word));

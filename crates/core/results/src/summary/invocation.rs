@@ -31,7 +31,7 @@ const SECRET_WORDS: [&str; 10] = [
 pub struct Invocation {
     /// The start time in UTC, formatted as in RFC 3339.
     pub started_at: String,
-    /// The [redacted](command_line) command line.
+    /// The [redacted](command_line) command line, without output options such as `--out`.
     pub command: String,
     /// The version of rumormill.
     pub version: String,
@@ -47,8 +47,6 @@ pub fn command_line(arguments: &[String], working_directory: &Path) -> String {
     for argument in arguments {
         let word = if OPAQUE_OPTIONS.contains(&previous) {
             REDACTED.to_owned()
-        } else if let Some(path) = argument.strip_prefix("-o") {
-            format!("-o{}", redact(path, Some(working_directory)))
         } else {
             redact(argument, Some(working_directory))
         };
@@ -126,10 +124,7 @@ mod tests {
             ),
             (&["--set", "cluster.keys_per_node=8,16"], "--set cluster.keys_per_node=8,16"),
             (&["/home/ada/project/a.toml", "--values=/home/ada/data.txt"], "./a.toml --values=.../data.txt"),
-            (
-                &["-o/srv/out", "--program", "../x/a.toml,~/b.toml"],
-                "-o.../out --program .../a.toml,.../b.toml",
-            ),
+            (&["--program", "../x/a.toml,~/b.toml"], "--program .../a.toml,.../b.toml"),
             (&["/home/ada/project/../private/a.toml"], ".../a.toml"),
             (
                 &["--library", "node --token abc", "--srun=--export=A=b"],

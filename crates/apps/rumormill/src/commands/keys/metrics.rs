@@ -33,6 +33,17 @@ pub(super) fn list(shows_all: bool) -> String {
     text + "\n" + &paragraph("", &format!("{TAIL}{more}"))
 }
 
+/// Describes one metric in the style of a key.
+pub(super) fn definition(metric: Metric) -> String {
+    let mut text = format!("{} (metric)\n", metric.base_name);
+    text += &paragraph("    ", metric.description);
+    if metric.suffix().is_some() {
+        let names: Vec<_> = metric.parts().iter().map(ToString::to_string).collect();
+        text += &paragraph("    ", &format!("Names: {}.", names.join(", ")));
+    }
+    text
+}
+
 /// Every accepted name of the listed metrics, including each statistic of a distribution.
 pub(super) fn json(shows_all: bool) -> String {
     let rows = shown_rows(shows_all).into_iter().flat_map(Metric::parts).map(|metric| {
