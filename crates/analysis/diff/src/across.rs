@@ -1,12 +1,15 @@
 //! `diff --across KEY=A,B`: compares two settings within one result.
 
 use rumormill_protocol::Error;
-use rumormill_results::{Labels, format::distinct};
+use rumormill_results::{Labels, format::distinct, last_key_segment};
 
 use crate::{ComparedPoint, Sides};
 
 /// A pseudo-key that selects variants by name.
 const VARIANT: &str = "variant";
+
+/// The keys whose values are the names of variants.
+const VARIANT_KEYS: [&str; 4] = [VARIANT, "protocol", "node.sync", "sync"];
 
 /// Splits a result into the sweep points or variants with the old value and those with the new value.
 /// Matching points get the same name, so that they are paired later.
@@ -32,6 +35,17 @@ pub fn split_by_setting(
             .hint("to finish the sweep, repeat `run` or `compare` with `--resume`"));
     }
 
+    if old_value != new_value {
+        for (points, value) in [(&mut old, old_value), (&mut new, new_value)] {
+            let name = if VARIANT_KEYS.contains(&key) {
+                value.to_owned()
+            } else {
+                format!("{}={value}", last_key_segment(key))
+            };
+            points.iter_mut().for_each(|point| point.side_name = Some(name.clone()));
+        }
+    }
+
     // Variants can be named after the compared setting, so give both sides the same name.
     if let Some((old_name, new_name)) = only_variant(&old).zip(only_variant(&new)) {
         let name = if old_name == new_name { old_name } else { format!("{old_name},{new_name}") };
@@ -54,7 +68,7 @@ fn side(
         side.extend(match point.point.find(key, value) {
             Some(key) => Some(without_key(point, key, both_values)),
             // Protocols and sync strategies are variants rather than sweep points.
-            None if [VARIANT, "protocol", "node.sync", "sync"].contains(&key) => {
+            None if VARIANT_KEYS.contains(&key) => {
                 // The rows of our own node are named after their strategy.
                 variant(point, |labels| {
                     labels.variant == value || key == "protocol" && labels.protocol == value

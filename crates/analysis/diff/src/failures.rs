@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, fmt};
 
-use rumormill_results::{Check, ThresholdResult, Unit, text::list};
+use rumormill_results::{Check, Requirement, ThresholdResult, Unit, text::list};
 
 /// The metrics, rows and thresholds that failed. `Display` names them in one line.
 #[derive(Clone, Debug, Default)]
@@ -35,7 +35,7 @@ impl Outcomes {
         if !checks.is_empty() {
             self.failures.regressed.push(metric.to_owned());
             self.failures.add_checks(metric, &checks);
-            self.results.push(ThresholdResult::new(&format!("{metric} must not regress"), checks));
+            self.results.push(ThresholdResult::new(Requirement::NoRegression(metric.to_owned()), checks));
         }
     }
 
@@ -43,7 +43,10 @@ impl Outcomes {
     pub(crate) fn add_vanished(&mut self, subject: &str, checks: Vec<Check>) {
         if !checks.is_empty() {
             self.failures.vanished.push(subject.to_owned());
-            self.results.push(ThresholdResult::new(&format!("{subject} must be measured"), checks));
+            self.results.push(ThresholdResult::new(
+                Requirement::Described(format!("{subject} must be measured")),
+                checks,
+            ));
         }
     }
 

@@ -4,6 +4,7 @@ use std::{cmp::Reverse, collections::BTreeSet};
 
 use rumormill_report::{
     Detail, Layout, Table,
+    answer::{Answer, Change, compared_metrics},
     export::markdown,
     layout::{Block, Cell, Fact, Interval, Tone, with_warning_markers},
 };
@@ -15,8 +16,8 @@ use rumormill_results::{
 };
 
 use crate::{
-    ComparedMetric, Comparison, Conclusion, Diff, Failures, Finding, report::find_row, samples::MIN_RUNS,
-    sides::row_name,
+    ComparedMetric, Comparison, Conclusion, Diff, Failures, Finding, Sides, report::find_row,
+    samples::MIN_RUNS, sides::row_name,
 };
 
 /// The plot of the intervals reaches at least this far, and at most that far, on either side of no change.
@@ -49,8 +50,12 @@ impl Comparison {
     }
 
     fn layout_of(&self, report: &Report, is_shown: fn(&ComparedMetric) -> bool) -> Layout {
-        let (title, remark) = self.outcome();
+        let (title, remark) = self.outcome(&report.summary);
         let mut layout = Layout { title, remark, blocks: Vec::new(), ..Layout::new(report, Detail::Summary) };
+        if self.conclusion != Conclusion::Regression {
+            let troubles = Answer::new(&report.summary).trouble_sentences();
+            layout.title = [vec![layout.title], troubles].concat().join(". ");
+        }
         // The table has each side's errors, whereas these lines would add them up.
         layout.checks.retain(|check| check.tone != Tone::Bad);
 
@@ -68,7 +73,7 @@ impl Comparison {
     }
 
     /// The conclusion, and what to do if it is uncertain.
-    fn outcome(&self) -> (String, String) {
+    fn outcome(&self, summary: &Summary) -> (String, String) {
         let [old, new] = self.diff.repetitions;
         let repetitions = if old.min(new) < MIN_RUNS { MIN_RUNS } else { 2 * old.min(new) };
         let repeat = format!("Measure both sides with `rumormill run --repetitions {repetitions}`");
@@ -97,6 +102,17 @@ impl Comparison {
                 "No regression, but values marked with ! were not evaluated".to_owned(),
                 "To compare latencies, measure both sides with `rumormill run --on sim`".to_owned(),
             ),
+            Conclusion::NoRegression => {
+                let gain = self.largest_change(summary).filter(|(change, _)| !change.is_rise());
+                return (gain.map_or(result, |(_, text)| format!("No regression: {text}")), String::new());
+            }
+            Conclusion::NotEvaluated => {
+                let change = self.largest_change(summary).map(|(_, text)| text);
+                let Sides { old, new } = self.side_names();
+                let title =
+                    change.unwrap_or_else(|| format!("Neither {old} nor {new} is clearly cheaper or faster"));
+                (title, "To make this comparison pass or fail, add --threshold or --only".to_owned())
+            }
             Conclusion::TooFewRuns => {
                 (result, format!("{repeat}, or set a threshold such as --threshold 'bandwidth <= +10%'"))
             }
@@ -106,6 +122,40 @@ impl Comparison {
             _ => return (result, String::new()),
         };
         (result, hint + ".")
+    }
+
+    fn side_names(&self) -> Sides<&str> {
+        let names = self.sides.as_ref().map(|points| points.first()?.side_name.as_deref());
+        Sides { old: names.old.unwrap_or("old"), new: names.new.unwrap_or("new") }
+    }
+
+    /// The largest change that is beyond the noise, and a sentence about it. That also names any metric that moves the
+    /// other way.
+    fn largest_change<'a>(&self, summary: &'a Summary) -> Option<(Change<'a>, String)> {
+        let metrics = compared_metrics(summary);
+        let changes = |old, new| metrics.iter().filter_map(move |&metric| Change::between(old, new, metric));
+
+        let mut largest = Vec::new();
+        for point in &self.sides.new {
+            for variant in point.variant_names() {
+                if let [old, new] = self.summary_rows(summary, &point.name, variant)[..] {
+                    largest.extend(Change::largest(changes(old, new)).map(|change| (change, &point.name)));
+                }
+            }
+        }
+        let (change, place) =
+            largest.into_iter().max_by(|left, right| left.0.factor().total_cmp(&right.0.factor()))?;
+
+        let mut text = change.sentence();
+        let opposites =
+            changes(change.from.row, change.to.row).filter(|other| other.is_rise() != change.is_rise());
+        if let Some(opposite) = Change::largest(opposites) {
+            text += &format!(", but {}", opposite.sentence());
+        }
+        if self.sides.new.len() > 1 {
+            text += &format!(" (at {place})");
+        }
+        Some((change, text))
     }
 
     /// The size of the regression, if nothing else failed.
@@ -122,7 +172,8 @@ impl Comparison {
     fn table(&self, summary: &Summary, is_shown: impl Fn(&ComparedMetric) -> bool) -> Table {
         let mut rows: Vec<_> = self.diff.rows.iter().filter(|row| is_nonzero(row) && is_shown(row)).collect();
         let title = if rows.iter().any(|row| row.is_judged) { "" } else { "not judged" };
-        let mut table = Table::new(title, ["old", "new", "change", "verdict"]);
+        let Sides { old, new } = self.side_names();
+        let mut table = Table::new(title, [old, new, "change", "verdict"]);
         let ends = rows.iter().flat_map(|row| row.interval).flatten();
         let reach = ends.map(f64::abs).fold(PLOTTED_CHANGE[0], f64::max).min(PLOTTED_CHANGE[1]);
 
@@ -221,7 +272,7 @@ impl Conclusion {
             Self::NoRegression if worse.is_empty() => "No regression",
             Self::NoRegression => &format!("{} got worse, but all thresholds passed", list(worse)),
             Self::Regression => &failures.to_string(),
-            Self::NotEvaluated => "Not evaluated: --across needs --threshold or --only to pass or fail",
+            Self::NotEvaluated => "Not evaluated",
             Self::TooFewRuns => "Undecided: too few runs to tell a change from noise",
             Self::Bounded => "Undecided: the bandwidth is only a lower bound",
             Self::Marked => "Undecided: values marked with ! depend on the machine",

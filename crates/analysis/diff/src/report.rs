@@ -64,5 +64,6 @@ impl Comparison {
 
 /// The name of a variant in the summary.
 fn side_name(side: &str, point: &ComparedPoint, variant: &str) -> String {
+    let side = point.side_name.as_deref().unwrap_or(side);
     if point.variant_names().count() > 1 { format!("{side} {variant}") } else { side.to_owned() }
 }

@@ -12,6 +12,8 @@ pub struct ComparedPoint {
     pub point: Point,
     /// The runs of all variants and seeds.
     pub runs: Vec<Run>,
+    /// What its side is called, unless that is `old` or `new`.
+    pub side_name: Option<String>,
 }
 
 /// Formats a variant name, prefixed with its sweep point if it has one.
@@ -30,7 +32,12 @@ impl ComparedPoint {
             for point in completions(&run.labels.point, &parameters) {
                 match points.iter_mut().find(|group| group.point == point) {
                     Some(group) => group.runs.push(run.clone()),
-                    None => points.push(Self { name: point.to_string(), point, runs: vec![run.clone()] }),
+                    None => points.push(Self {
+                        name: point.to_string(),
+                        point,
+                        runs: vec![run.clone()],
+                        side_name: None,
+                    }),
                 }
             }
         }

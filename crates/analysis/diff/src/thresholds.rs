@@ -1,6 +1,8 @@
 //! Applies `--threshold` to a comparison, and turns its findings into failed checks.
 
-use rumormill_results::{Check, Metric, Statistic, Summary, Threshold, ThresholdResult, Unit, Value};
+use rumormill_results::{
+    Check, Metric, Requirement, Statistic, Summary, Threshold, ThresholdResult, Unit, Value,
+};
 
 use crate::{
     ComparedMetric, ComparedPoint, Criteria, Diff, Sides, failures::Outcomes, report::find_row,
@@ -50,7 +52,7 @@ pub(crate) fn evaluate(
             });
             outcomes.add_threshold(
                 &metric.name(),
-                ThresholdResult::new(&format!("--only {}", metric.name()), checks.collect()),
+                ThresholdResult::new(Requirement::Described(format!("--only {metric}")), checks.collect()),
             );
         }
     }

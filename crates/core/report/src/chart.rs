@@ -20,10 +20,7 @@ use rumormill_results::{Metric, Parameter, Unit, format::distinct};
 use svg::Svg;
 pub use timeline::{Timeline, Track};
 
-use crate::{
-    layout::featured::card_heading,
-    scale::{Scale, tick_label},
-};
+use crate::scale::Scale;
 
 /// The maximum number of lines in a chart, which is the number of colors that any name can have.
 const MAX_VARIANTS: usize = 16;
@@ -81,7 +78,7 @@ impl Chart {
 
     /// Like [`new`](Self::new), with the heading of a metric.
     pub(crate) fn of(kind: &'static str, metric: Metric) -> Self {
-        let [title, subtitle] = card_heading(metric);
+        let [title, subtitle] = metric.card_heading();
         Self::new(kind, &title, &subtitle)
     }
 }
@@ -110,7 +107,7 @@ struct Axis {
 
 impl Axis {
     fn new(name: &str, unit: Unit, scale: Scale) -> Self {
-        let ticks = scale.ticks(TICKS).into_iter().map(|tick| (tick, tick_label(unit, tick))).collect();
+        let ticks = scale.ticks(TICKS).into_iter().map(|tick| (tick, unit.show_short(tick))).collect();
         let name = match (name, scale) {
             ("", Scale::Log(..)) => "log scale".to_owned(),
             _ => format!("{name}{}", scale.note()),

@@ -4,6 +4,7 @@
 //! and legend toggles, so the page is complete without it.
 
 mod charts;
+mod choices;
 mod figures;
 mod live;
 mod report;
@@ -97,7 +98,7 @@ impl Page {
                 code { (command.trim_start_matches("rumormill ")) }
                 time datetime=(started_at) { (started_at.split('T').next().unwrap_or_default()) }
                 @if let Some(bar) = &self.progress { (bar) }
-                span #status.(tone_class(self.progress.is_none().then(|| layout.tone()))) { (status) }
+                span #status.(tone_class(if self.progress.is_none() { layout.tone() } else { None })) { (status) }
             }
             h1 { (prose(&layout.title)) }
             p { (prose(&layout.setting)) " " (prose(&layout.remark)) }

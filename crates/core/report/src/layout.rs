@@ -4,22 +4,24 @@ pub(crate) mod all_metrics;
 mod checks;
 mod conditions;
 pub(crate) mod differences;
-pub(crate) mod featured;
 pub(crate) mod load;
 pub(crate) mod rows;
 mod single;
 pub(crate) mod stages;
 mod table;
-mod title;
 mod zones;
 
-use rumormill_results::{Histograms, Invocation, Report, Status, SummaryKind, ThresholdResult, Warning};
+use rumormill_results::{Histograms, Invocation, Report, Status, ThresholdResult, Warning};
 
-pub(crate) use self::table::{Priority, TableRow};
+use crate::Answer;
+
+pub(crate) use self::{
+    conditions::cluster_sizes,
+    table::{Priority, TableRow},
+};
 pub use self::{
     conditions::describe_clusters,
     table::{Cell, Interval, Table, Tone},
-    title::title,
 };
 
 /// The parts of every result.
@@ -29,8 +31,12 @@ pub struct Layout {
     pub scenario: String,
     /// The answer, or else what was measured. The terminal ends with it.
     pub title: String,
+    /// Whether the title reports that something went wrong.
+    pub has_trouble: bool,
     /// The main conditions in one sentence, for formats that list them further down.
     pub setting: String,
+    /// The conditions in one line, for a plot.
+    pub brief: String,
     /// What puts the answer in perspective. May be empty.
     pub remark: String,
     /// The date and the command, for formats that are read later.
@@ -112,23 +118,26 @@ impl Layout {
     /// Arranges the result of `run`, `compare` or `load`.
     pub fn new(report: &Report, detail: Detail) -> Self {
         let summary = &report.summary;
+        let answer = Answer::new(summary);
         let mut blocks = match &summary.rows[..] {
-            _ if matches!(summary.kind, SummaryKind::Load(_)) => load::blocks(summary, detail),
-            [row] if row.cluster().is_some() => single::blocks(report, row),
-            _ => vec![Block::Table(rows::full_table(summary))],
+            _ if summary.is_load_test() => load::blocks(summary, detail),
+            [row] if row.cluster().is_some() => single::blocks(report, &answer, row),
+            _ => vec![Block::Table(rows::full_table(&answer))],
         };
 
         blocks.extend(stages::table(summary).map(Block::Table));
         blocks.extend(differences::table(summary, detail).map(Block::Table));
-        if detail == Detail::AllMetrics && !matches!(summary.kind, SummaryKind::Load(_)) {
+        if detail == Detail::AllMetrics && !summary.is_load_test() {
             blocks.extend(all_metrics::for_terminal(report));
         }
 
         Self {
             scenario: summary.scenario.clone(),
-            title: title::describe(summary),
+            title: answer.title(),
+            has_trouble: answer.has_trouble(),
             setting: conditions::setting(summary),
-            remark: title::remark(summary),
+            brief: conditions::brief(summary),
+            remark: answer.remark(),
             invocation: summary.invocation.clone(),
             conditions: conditions::describe(summary),
             blocks,
@@ -159,11 +168,13 @@ impl Layout {
         self.warning_lines().chain(self.checks.clone()).chain(thresholds).collect()
     }
 
-    pub(crate) const fn tone(&self) -> Tone {
+    /// `OK` only says that the measurement is valid, so it is never green.
+    pub(crate) const fn tone(&self) -> Option<Tone> {
         match self.status {
-            Status::Ok | Status::Pass => Tone::Good,
-            Status::Stopped => Tone::Warning,
-            Status::Fail | Status::Invalid => Tone::Bad,
+            Status::Ok if !self.has_trouble => None,
+            Status::Pass => Some(Tone::Good),
+            Status::Ok | Status::Stopped => Some(Tone::Warning),
+            Status::Fail | Status::Invalid => Some(Tone::Bad),
         }
     }
 }

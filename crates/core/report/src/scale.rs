@@ -1,6 +1,6 @@
 //! Linear, logarithmic and percentile axis scales.
 
-use rumormill_results::{Unit, Value, format};
+use rumormill_results::Value;
 
 /// Maps values to positions on an axis.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -119,18 +119,6 @@ impl Scale {
                 [0.0, 0.5].into_iter().chain(nines).collect()
             }
         }
-    }
-}
-
-/// Formats a round value without trailing zeros.
-pub(crate) fn tick_label(unit: Unit, value: f64) -> String {
-    match unit {
-        Unit::Bytes => format::bytes(value),
-        Unit::Rate => format::rate(value),
-        Unit::Micros => format::time(value / 1e6),
-        Unit::Seconds => format::time(value),
-        Unit::Fraction => format::percent(value),
-        Unit::Count | Unit::Plain | Unit::Precise => format::short_number(value),
     }
 }
 

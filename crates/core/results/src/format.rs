@@ -1,6 +1,6 @@
 //! Compact number formats for axes, parameters and conditions, which drop trailing zeros.
 
-use crate::units;
+use crate::{Unit, units};
 
 /// The placeholder for a value that wasn't measured.
 pub const NO_VALUE: &str = "–";
@@ -24,43 +24,25 @@ pub fn short_number(number: f64) -> String {
     format!("{number:.3e}").parse().unwrap_or(number).to_string()
 }
 
-/// Trims trailing zeros, so `2.50 kB` becomes `2.5 kB`.
-fn trim_zeros(text: &str) -> String {
-    let Some((number, unit)) = text.split_once(' ') else { return text.to_owned() };
-    let number =
-        if number.contains('.') { number.trim_end_matches('0').trim_end_matches('.') } else { number };
-    format!("{number} {unit}")
-}
-
 /// Bytes.
 pub fn bytes(value: f64) -> String {
-    if value == 0.0 { "0".to_owned() } else { trim_zeros(&units::bytes(value)) }
-}
-
-/// Bytes per second.
-pub fn rate(value: f64) -> String {
-    if value == 0.0 { "0".to_owned() } else { trim_zeros(&units::bytes_per_second(value)) }
+    Unit::Bytes.show_short(value)
 }
 
 /// Bits per second.
 pub fn bits(rate: f64) -> String {
-    if rate == 0.0 { "0".to_owned() } else { trim_zeros(&units::bits_per_second(rate / 8.0)) }
+    units::short(units::scale(rate, &units::BIT_RATES))
 }
 
 /// Seconds, shown in a suitable unit.
 pub fn time(seconds: f64) -> String {
-    if seconds == 0.0 {
-        "0".to_owned()
-    } else {
-        trim_zeros(&units::duration_us((seconds * 1e6).round() as u64))
-    }
+    Unit::Seconds.show_short(seconds)
 }
 
 /// A fraction as a percentage.
 pub fn percent(fraction: f64) -> String {
     // The longest percentile axis ends at 99.9999%, which needs at least four decimals.
-    let text = format!("{:.5}", fraction * 100.0);
-    format!("{}%", text.trim_end_matches('0').trim_end_matches('.'))
+    format!("{}%", units::round(100.0 * fraction, 5))
 }
 
 /// A write rate without its unit: `2.5`, `1,200`.

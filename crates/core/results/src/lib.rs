@@ -12,7 +12,6 @@ mod run;
 mod summary;
 pub mod text;
 mod threshold;
-mod unit;
 pub mod units;
 mod warning;
 
@@ -23,6 +22,6 @@ pub use self::{
     run::*,
     summary::*,
     threshold::*,
-    unit::Unit,
+    units::Unit,
     warning::*,
 };

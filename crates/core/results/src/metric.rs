@@ -1,5 +1,6 @@
 //! The metrics. Each has one name and one unit in the terminal, in thresholds and in every file.
 
+mod names;
 mod table;
 mod values;
 
@@ -9,6 +10,7 @@ use derive_more::Display;
 use rumormill_protocol::{MessageCategory, Observations, choices};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _};
 
+use self::names::Names;
 use crate::Unit;
 
 pub use self::{
@@ -22,6 +24,9 @@ pub const OVERHEAD_TYPES: [&str; 6] =
 
 /// The messages of external programs are opaque, so only their transport protocol is known.
 pub const PROGRAM_TYPES: [&str; 3] = ["udp", "tcp", "other-ip"];
+
+/// The tail of the convergence latency that tables and load tests use.
+pub const CONVERGENCE_P99: Metric = CONVERGENCE.at(Statistic::P99);
 
 /// The cost of the code under test. A run has both only if its nodes have their own processes.
 pub const NODE_COSTS: [Metric; 2] = [CPU_PER_NODE, MEMORY_PER_NODE];
@@ -38,6 +43,7 @@ pub struct Metric {
     pub base_name: &'static str,
     /// What it measures, in a few words.
     pub description: &'static str,
+    names: &'static Names,
     /// The unit of its values.
     pub unit: Unit,
     /// How many values it has in a run.

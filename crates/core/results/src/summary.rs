@@ -5,6 +5,7 @@ mod aggregate;
 mod bottleneck;
 mod builder;
 mod differences;
+mod health;
 mod invocation;
 mod load;
 mod parameter;
@@ -48,7 +49,7 @@ pub struct Summary {
     pub headline: Option<Headline>,
     /// The outcome of each threshold.
     pub thresholds: Vec<ThresholdResult>,
-    /// Present if there are thresholds, and the rows differ only in their strategy and `node.*` keys.
+    /// Present if this is a sweep of `node.*` keys, and every row has a threshold.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cheapest_passing: Option<CheapestPassing>,
     /// The warnings of all runs, one per code.
@@ -130,7 +131,7 @@ pub struct Headline {
 /// The outcome of a search for the best settings.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CheapestPassing {
-    /// The name of the row with the lowest bandwidth that passes its thresholds, lost no data and missed no crash.
+    /// The name of the row with the lowest bandwidth that passes its thresholds and [is healthy](Row::is_healthy).
     /// `None` if there is none.
     pub row: Option<String>,
 }
@@ -155,6 +156,9 @@ pub struct Row {
     pub samples: Samples,
     /// The [`Summary::ratio_metric`] as a multiple of the baseline row's.
     pub relative: Option<f64>,
+    /// Whether values repeat so often that its traffic is far too low.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub repeats_values: bool,
     /// Every named metric that the runs have.
     #[serde(flatten)]
     pub metrics: Metrics,
@@ -218,21 +222,18 @@ impl Summary {
 
     /// Whether the rows have more than one point, or are the steps of a load test.
     pub fn is_sweep(&self) -> bool {
-        match self.kind {
-            SummaryKind::Load(_) => true,
-            SummaryKind::Runs | SummaryKind::Diff => {
-                self.rows.iter().any(|row| row.point != self.rows[0].point)
-            }
-        }
+        self.is_load_test() || self.rows.iter().any(|row| row.point != self.rows[0].point)
+    }
+
+    /// Whether the rows are the steps of a load test.
+    pub const fn is_load_test(&self) -> bool {
+        matches!(self.kind, SummaryKind::Load(_))
     }
 
     /// Whether its report shows the histograms of each row. Those of a large sweep could take gigabytes.
     pub fn shows_histograms(&self) -> bool {
         const MAX_ROWS: usize = 16;
-        match self.kind {
-            SummaryKind::Load(_) => false,
-            SummaryKind::Runs | SummaryKind::Diff => !self.is_sweep() || self.rows.len() <= MAX_ROWS,
-        }
+        !self.is_load_test() && (!self.is_sweep() || self.rows.len() <= MAX_ROWS)
     }
 
     /// Whether any row has this metric.
@@ -266,9 +267,8 @@ impl Summary {
     /// Whether a row failed a threshold on this metric.
     pub fn has_failed(&self, row: &Row, metric: Metric) -> bool {
         let failed = self.thresholds.iter().filter(|result| !result.passed && row.status == Status::Fail);
-        let on_metric = failed.filter(|result| {
-            Threshold::parse(&result.threshold, true).is_ok_and(|threshold| threshold.metric() == metric)
-        });
+        let on_metric =
+            failed.filter(|result| result.parsed().is_some_and(|threshold| threshold.metric() == metric));
         let name = row.name();
         on_metric.flat_map(|result| &result.checks).any(|check| !check.passed && check.row == name)
     }
@@ -277,21 +277,6 @@ impl Summary {
     pub fn is_cheapest(&self, row: &Row) -> bool {
         self.status.is_valid()
             && self.cheapest_passing.as_ref().is_some_and(|best| best.row == Some(row.name()))
-    }
-
-    /// Whether a row of a valid comparison has clearly the lowest value, without having done less work.
-    pub fn is_lowest(&self, row: &Row, metric: Metric) -> bool {
-        let Some(own) = row.metrics.get(metric) else { return false };
-        let is_beaten = |other: &Row| {
-            other.metrics.get(metric).is_some_and(|value| own.is_clearly_below(&value))
-                && (metric.is_latency() || row.has_state() || !other.has_state())
-        };
-
-        // Only a row that can be taken at face value has a ratio.
-        self.status.is_valid()
-            && row.relative.is_some()
-            && row.metrics.count(metric::UNDETECTED) == 0
-            && self.rows.iter().all(|other| other.name() == row.name() || is_beaten(other))
     }
 
     /// Names a row by its values of these parameters, and by its variant if the rows have several.
@@ -348,7 +333,8 @@ impl Summary {
 
     /// The absolute thresholds, for charts and tables that show their metrics.
     pub fn parsed_thresholds(&self) -> Vec<Threshold> {
-        self.thresholds.iter().filter_map(|result| Threshold::parse(&result.threshold, false).ok()).collect()
+        let all = self.thresholds.iter().filter_map(ThresholdResult::parsed);
+        all.filter(|threshold| !threshold.is_change()).cloned().collect()
     }
 
     /// The prefix of each row's run directories and histogram files.

@@ -14,6 +14,12 @@ pub fn width(text: &str) -> usize {
     text.chars().count()
 }
 
+/// Makes the first letter a capital.
+pub fn capitalize(text: &str) -> String {
+    let mut letters = text.chars();
+    letters.next().into_iter().flat_map(char::to_uppercase).chain(letters).collect()
+}
+
 /// Joins words as `a, b and c`.
 pub fn list(words: &[String]) -> String {
     match words {

@@ -9,15 +9,20 @@ use crate::{Better, Metric, MetricGroup, Run, Unit, metric};
 pub use self::check::*;
 
 /// A bound on a metric, or on its change between two results (`bandwidth <= +10%`).
-#[derive(Clone, Debug, derive_more::Display)]
+#[derive(Clone, Debug, PartialEq, derive_more::Display)]
 #[display("{text}")]
 pub struct Threshold {
     metric: Metric,
     selector: Selector,
-    is_upper: bool,
+    /// Whether values above the bound fail, rather than those below it.
+    pub is_upper: bool,
     /// Whether a value equal to the bound fails.
     is_strict: bool,
     bound: Bound,
+    /// Whether the bound was given in bits per second.
+    pub is_in_bits: bool,
+    /// Whether the metric was given without its statistic, as in `convergence`.
+    pub omits_statistic: bool,
     text: String,
 }
 
@@ -98,7 +103,16 @@ impl Threshold {
             Bound::Value(metric.unit.parse(if metric.group == MetricGroup::Load { number } else { value })?)
         };
 
-        Ok(Self { metric, selector, is_upper, is_strict, bound, text: text.trim().to_owned() })
+        Ok(Self {
+            metric,
+            selector,
+            is_upper,
+            is_strict,
+            bound,
+            is_in_bits: value.to_lowercase().contains("bit"),
+            omits_statistic: name != metric.name(),
+            text: text.trim().to_owned(),
+        })
     }
 
     /// Whether `value` passes. It is in the metric's unit, or a fraction if the threshold [is a
@@ -106,7 +120,7 @@ impl Threshold {
     ///
     /// A lower bound never passes an upper threshold because the true value may be arbitrarily large.
     pub fn accepts(&self, value: f64, is_lower_bound: bool) -> bool {
-        let (Bound::Value(bound) | Bound::Change(bound)) = self.bound;
+        let bound = self.limit();
         match (self.is_upper, self.is_strict) {
             (true, _) if is_lower_bound => false,
             (true, true) => value < bound,
@@ -142,6 +156,12 @@ impl Threshold {
     /// Whether the bound is relative to an earlier result.
     pub const fn is_change(&self) -> bool {
         matches!(self.bound, Bound::Change(_))
+    }
+
+    /// The bound in the unit of the values that it [accepts](Self::accepts).
+    pub const fn limit(&self) -> f64 {
+        let (Bound::Value(bound) | Bound::Change(bound)) = self.bound;
+        bound
     }
 
     /// The bound in the metric's unit, or `None` if it is relative.

@@ -1,37 +1,143 @@
-//! Human-readable number formatting, with 3 significant digits and a scaled unit.
+//! Units, and how measured values are written: with 3 significant digits and a scaled unit.
 //!
 //! Machine-readable output uses base units instead.
 
+use rumormill_protocol::{
+    ParseNumberError, parse_bytes, parse_bytes_per_second, parse_fraction, parse_micros, parse_number,
+};
+use serde::{Deserialize, Serialize};
+
+use crate::format;
+
 pub use rumormill_protocol::format_count as count;
+
+const BYTES: [&str; 6] = [" B", " kB", " MB", " GB", " TB", " PB"];
+const RATES: [&str; 6] = [" B/s", " kB/s", " MB/s", " GB/s", " TB/s", " PB/s"];
+pub(crate) const BIT_RATES: [&str; 5] = [" bit/s", " kbit/s", " Mbit/s", " Gbit/s", " Tbit/s"];
+const TIMES: [&str; 3] = [" µs", " ms", " s"];
+
+/// Enough to tell apart any two latencies, which are whole microseconds.
+const MAX_DECIMALS: usize = 6;
+
+/// The unit of a number.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Unit {
+    /// Bytes.
+    Bytes,
+    /// Bytes per second.
+    Rate,
+    /// Microseconds, as in the samples of a histogram.
+    Micros,
+    /// Seconds.
+    Seconds,
+    /// A count, or a mean of counts.
+    Count,
+    /// A fraction from 0 to 1.
+    Fraction,
+    /// A number with 3 significant digits.
+    Plain,
+    /// A number with 4 significant digits.
+    Precise,
+}
+
+impl Unit {
+    /// Formats `value` in human-readable form.
+    pub fn show(self, value: f64) -> String {
+        match self {
+            Self::Count if value.fract() == 0.0 => count(value as u64),
+            Self::Precise => precise(value),
+            _ => {
+                let (number, suffix) = self.scale(value);
+                significant(number) + suffix
+            }
+        }
+    }
+
+    /// Formats a round value, such as a tick or a setting, without trailing zeros.
+    pub fn show_short(self, value: f64) -> String {
+        match self {
+            Self::Fraction => format::percent(value),
+            Self::Count | Self::Plain | Self::Precise => format::short_number(value),
+            _ => short(self.scale(value)),
+        }
+    }
+
+    /// Formats a limit with all of its digits, and no trailing zeros.
+    pub fn show_exact(self, value: f64) -> String {
+        let (number, suffix) = self.scale(value);
+        format!("{}{suffix}", round(number, MAX_DECIMALS))
+    }
+
+    /// Like [`show`](Self::show), with as many more digits as it takes to stay on the same side of `limit`.
+    pub fn show_against(self, value: f64, limit: f64) -> String {
+        let (number, suffix) = self.scale(value);
+        let scaled_limit = round(limit * number / value, MAX_DECIMALS);
+        let is_clear =
+            |decimals| round(number, decimals).partial_cmp(&scaled_limit) == value.partial_cmp(&limit);
+        match (decimals(number)..=MAX_DECIMALS).find(|&decimals| is_clear(decimals)) {
+            Some(needed) if needed > decimals(number) => format!("{number:.needed$}{suffix}"),
+            _ => self.show(value),
+        }
+    }
+
+    /// The number to print for a value, and what follows it.
+    fn scale(self, value: f64) -> (f64, &'static str) {
+        match self {
+            Self::Bytes => scale(value, &BYTES),
+            Self::Rate => scale(value, &RATES),
+            Self::Micros => scale(value.round().max(0.0), &TIMES),
+            Self::Seconds => Self::Micros.scale(value * 1e6),
+            Self::Fraction => (100.0 * value, "%"),
+            Self::Count | Self::Plain | Self::Precise => (value, ""),
+        }
+    }
+
+    /// Parses a number with its unit, such as `15s`, `1.5 kB/s`, `10%` or `3`.
+    ///
+    /// # Errors
+    /// Fails if `text` is not a number or has the wrong unit.
+    pub fn parse(self, text: &str) -> Result<f64, ParseNumberError> {
+        match self {
+            Self::Bytes => parse_bytes(text),
+            Self::Rate => parse_bytes_per_second(text),
+            Self::Micros => parse_micros(text),
+            Self::Seconds => parse_micros(text).map(|micros| micros / 1e6),
+            Self::Fraction => parse_fraction(text),
+            Self::Count | Self::Plain | Self::Precise => parse_number(text),
+        }
+    }
+}
 
 /// Bytes in decimal units: `57.0 B`, `1.23 kB`, `4.00 MB`.
 pub fn bytes(bytes: f64) -> String {
-    format_scaled(bytes, &["B", "kB", "MB", "GB", "TB", "PB"])
+    Unit::Bytes.show(bytes)
 }
 
 /// Bytes per second: `1.23 kB/s`.
 pub fn bytes_per_second(rate: f64) -> String {
-    bytes(rate) + "/s"
+    Unit::Rate.show(rate)
 }
 
 /// Bytes per second as bits per second: `9.84 kbit/s`.
 pub fn bits_per_second(bytes_per_second: f64) -> String {
-    format_scaled(bytes_per_second * 8.0, &["bit/s", "kbit/s", "Mbit/s", "Gbit/s", "Tbit/s"])
+    let (number, suffix) = scale(8.0 * bytes_per_second, &BIT_RATES);
+    significant(number) + suffix
 }
 
 /// A duration: `85.0 µs`, `1.23 ms`, `61.4 s`.
 pub fn duration_us(us: u64) -> String {
-    format_scaled(us as f64, &["µs", "ms", "s"])
+    Unit::Micros.show(us as f64)
 }
 
 /// Seconds: `0 s`, `1.50 s`, `30.0 s`.
 pub fn seconds(seconds: f64) -> String {
-    format_scaled(seconds, &["s"])
+    significant(seconds) + " s"
 }
 
 /// A fraction as a percentage: `12.3%`.
 pub fn percent(fraction: f64) -> String {
-    format!("{}%", significant(fraction * 100.0))
+    Unit::Fraction.show(fraction)
 }
 
 /// A relative change in percent: `+12.3%`.
@@ -42,15 +148,26 @@ pub fn change(fraction: f64) -> String {
 /// A unitless number with 3 significant digits and at most 3 decimals. The integer part is always shown in
 /// full.
 pub fn significant(value: f64) -> String {
+    if value == 0.0 { "0".to_owned() } else { format!("{value:.*}", decimals(value)) }
+}
+
+fn decimals(value: f64) -> usize {
     // The cutoffs sit where rounding would add a digit: 9.996 becomes 10.0, not 10.00.
-    let decimals = match value.abs() {
-        0.0 => return "0".to_owned(),
+    match value.abs() {
         small if small < 0.9995 => 3,
         ones if ones < 9.995 => 2,
         tens if tens < 99.95 => 1,
         _ => 0,
-    };
-    format!("{value:.decimals$}")
+    }
+}
+
+pub(crate) fn round(value: f64, decimals: usize) -> f64 {
+    let scale = 10.0_f64.powi(decimals as i32);
+    (value * scale).round_ties_even() / scale
+}
+
+pub(crate) fn short((number, suffix): (f64, &str)) -> String {
+    if number == 0.0 { "0".to_owned() } else { format!("{}{suffix}", round(number, decimals(number))) }
 }
 
 /// A unitless number with 4 significant digits and at most 4 decimals, in scientific notation below 0.001.
@@ -65,23 +182,20 @@ pub fn precise(value: f64) -> String {
     }
 }
 
-/// Formats a value in the largest unit in which it is at least 1. Each unit is 1,000 times the previous one.
-fn format_scaled(value: f64, units: &[&str]) -> String {
-    let mut value = value;
+/// Converts a value to the largest unit in which it is at least 1. Each unit is 1,000 times the previous one.
+pub(crate) fn scale(mut value: f64, units: &[&'static str]) -> (f64, &'static str) {
     let mut unit = 0;
     // 999.6 would be rounded to four digits, so the next unit is used.
     while value.abs() >= 999.5 && unit + 1 < units.len() {
         value /= 1_000.0;
         unit += 1;
     }
-    format!("{} {}", significant(value), units[unit])
+    (value, units[unit])
 }
 
 #[cfg(test)]
 mod tests {
-    use rumormill_protocol::{
-        format_count, parse_bytes, parse_bytes_per_second, parse_count, parse_fraction, parse_number,
-    };
+    use rumormill_protocol::{format_count, parse_count};
 
     use super::*;
 
@@ -154,6 +268,63 @@ mod tests {
             assert_eq!(parse_fraction(&percent(value)), Ok(value));
             assert_eq!(parse_fraction(&change(value)), Ok(value));
             assert_eq!(parse_number(&precise(value)), Ok(value));
+        }
+    }
+
+    #[test]
+    fn a_value_gets_enough_digits_to_differ_from_its_limit() {
+        for (unit, value, limit, expected) in [
+            (Unit::Fraction, 0.999_71, 1.0, "99.97%"),
+            (Unit::Seconds, 0.010_007, 0.01, "10.01 ms"),
+            (Unit::Seconds, 0.999_9, 1.0, "0.9999 s"),
+            (Unit::Rate, 1_234.0, 1_232.0, "1.234 kB/s"),
+            (Unit::Seconds, 0.01, 0.01, "10.0 ms"),
+            (Unit::Count, 0.0, 3.0, "0"),
+        ] {
+            assert_eq!(unit.show_against(value, limit), expected);
+        }
+    }
+
+    #[test]
+    fn values_are_parsed_into_base_units() {
+        for (unit, text, expected) in [
+            (Unit::Micros, "15s", 15e6),
+            (Unit::Micros, "2.5 ms", 2_500.0),
+            (Unit::Rate, "1.5 kB/s", 1_500.0),
+            (Unit::Seconds, "2 min 5 s", 125.0),
+            (Unit::Rate, "10 Mbit/s", 1_250_000.0),
+            (Unit::Fraction, "10%", 0.1),
+            (Unit::Count, "0", 0.0),
+        ] {
+            assert!(unit.parse(text).is_ok_and(|value| (value - expected).abs() < 1e-9), "{text}");
+        }
+
+        for (unit, text) in
+            [(Unit::Micros, "15"), (Unit::Rate, "3 kB"), (Unit::Count, "many"), (Unit::Fraction, "")]
+        {
+            assert!(unit.parse(text).is_err(), "{text}");
+        }
+
+        let error = Unit::Seconds.parse("3").expect_err("the unit is missing").to_string();
+        assert!(error.contains("\"3\""), "{error}");
+        assert!(error.contains("3ms"), "{error}");
+    }
+
+    #[test]
+    fn formatted_values_round_trip() {
+        for (unit, value) in [
+            (Unit::Bytes, 1_230.0),
+            (Unit::Rate, 45.6e6),
+            (Unit::Micros, 12_300.0),
+            (Unit::Seconds, 30.0),
+            (Unit::Fraction, 0.0123),
+            (Unit::Micros, 85.0),
+            (Unit::Count, 12.0),
+            (Unit::Count, 12_345.0),
+            (Unit::Precise, 0.000_2),
+        ] {
+            let read = unit.parse(&unit.show(value)).expect("a shown value");
+            assert!((read / value - 1.0).abs() < 1e-9, "{value}: {read}");
         }
     }
 }

@@ -354,7 +354,7 @@ fn read_runs(side: &str, path: &Path) -> Result<SavedRuns, Error> {
 
 fn read_load_test(path: &Path) -> Result<Summary, Error> {
     let summary = results::SavedResult::open(path)?.into_summary();
-    summary.filter(|summary| matches!(summary.kind, SummaryKind::Load(_))).ok_or_else(|| {
+    summary.filter(Summary::is_load_test).ok_or_else(|| {
         Error::input(format!("`{}` is not a load test", path.display()))
             .hint("a load test can only be compared with another load test")
     })

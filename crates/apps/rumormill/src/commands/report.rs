@@ -171,8 +171,7 @@ fn restore(directory: &Path, files: Vec<Export>) -> Result<(), Error> {
 }
 
 fn plot(report: &Report, file: &Path, args: &ReportArgs) -> Result<(), Error> {
-    if matches!(report.summary.kind, SummaryKind::Load(_))
-        && (args.chart.is_some() || !args.metric.is_empty() || args.x.is_some())
+    if report.summary.is_load_test() && (args.chart.is_some() || !args.metric.is_empty() || args.x.is_some())
     {
         return Err(Error::input("the charts of a load test can't be customized")
             .hint("remove `--chart`, `--metric`, `--x` and `--y`"));

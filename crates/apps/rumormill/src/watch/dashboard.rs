@@ -6,10 +6,11 @@ use indicatif::ProgressBar;
 use rumormill_coordinator::{LiveRun, Variant};
 use rumormill_report::{
     Layout,
+    answer::description,
     chart::{Timeline, Track, load::step_charts},
     export::Exposition,
     html::live_page,
-    layout::{Fact, describe_clusters, title},
+    layout::{Fact, describe_clusters},
 };
 use rumormill_results::{Conditions, Summary, SummaryKind, Threshold};
 use rumormill_scenario::{Boot, Case};
@@ -79,7 +80,7 @@ impl Dashboard {
         Self {
             header: Layout {
                 scenario: case.name.clone(),
-                title: title(
+                title: description(
                     "Live view of",
                     &Vec::from_iter(names.iter().map(String::as_str)),
                     &clusters,

@@ -7,7 +7,7 @@ use super::{
     lines::{Guide, LineChart, Mark},
     sweep::lines,
 };
-use crate::{layout::featured::CONVERGENCE_P99, scale::Scale};
+use crate::scale::Scale;
 
 /// The latency axis ends at this multiple of what passes, because an overloaded step can take any time.
 const LATENCY_RANGE: f64 = 3.0;
@@ -41,7 +41,8 @@ pub fn step_charts(summary: &Summary) -> Vec<Drawing<'static>> {
     throughput.guides.push(Guide { class: "stage", from: (0.0, 0.0), to: (end, end), label: String::new() });
     throughput.chart.captions.push("On the dotted diagonal, every offered write is delivered.".to_owned());
 
-    let latency = step_chart(summary, CONVERGENCE_P99, Chart::of("load-latency", CONVERGENCE_P99));
+    let latency =
+        step_chart(summary, metric::CONVERGENCE_P99, Chart::of("load-latency", metric::CONVERGENCE_P99));
     vec![throughput.drawing(), latency.drawing()]
 }
 

@@ -1,17 +1,17 @@
 //! Standalone SVG output for `--plot`.
 
-use rumormill_results::{Metric, Report, SummaryKind};
+use rumormill_results::{Metric, Report, text::capitalize};
 
 use super::{
     Drawing, Timeline, load,
     scoreboard::{RowLabels, column},
     slide::slide,
     sweep::curves,
-    trade_off::{pareto_fronts, trade_off, traded_metrics},
+    trade_off::{pareto_fronts, trade_off},
 };
-use crate::layout::{
-    Detail, Layout,
-    featured::{featured, main_metric},
+use crate::{
+    answer::{Answer, View},
+    layout::{Detail, Layout},
 };
 
 /// What to draw. The default is the chart that the HTML report leads with, or the timeline of an eventful run.
@@ -32,16 +32,17 @@ impl Plot {
     pub fn draw(&self, report: &Report) -> Option<String> {
         let summary = &report.summary;
         let layout = Layout::new(report, Detail::Summary);
-        let title = self.title.clone().or_else(|| self.axes.as_ref().map(|[x, y]| format!("{y} vs. {x}")));
-        let draw =
-            |drawings: Vec<Drawing<'_>>| slide(&layout, title.as_ref().unwrap_or(&layout.title), &drawings);
+        let chosen = self.histogram.or(self.metrics.first().copied());
+        let answer = chosen.map_or_else(|| Answer::new(summary), |metric| Answer::about(summary, metric));
+        let title = match (&self.title, self.axes) {
+            (Some(title), _) => title.clone(),
+            (None, Some([x, y])) => capitalize(&format!("{} vs. {}", y.noun(), x.noun())),
+            (None, None) => answer.title(),
+        };
+
+        let draw = |drawings: Vec<Drawing<'_>>| slide(&layout, &title, &drawings);
         let column =
             |metric| -> Drawing<'_> { Box::new(move |size| column(report, metric, RowLabels::Names, size)) };
-
-        if matches!(summary.kind, SummaryKind::Load(_)) {
-            return draw(Vec::from_iter(load::sustained_chart(summary)))
-                .or_else(|| draw(load::step_charts(summary)));
-        }
         if let Some(metric) = self.histogram {
             report.histograms.iter().find_map(|all| all.get(metric))?;
             return draw(vec![column(metric)]);
@@ -50,18 +51,30 @@ impl Plot {
             return draw(pareto_fronts(summary, axes));
         }
         if !self.metrics.is_empty() {
-            let curves = self.metrics.iter().flat_map(|&metric| curves(summary, metric));
-            return draw(curves.collect())
-                .or_else(|| draw(self.metrics.iter().copied().map(column).collect()));
+            let metrics = self.metrics.iter().copied();
+            return draw(match answer.numeric_axis() {
+                Some(axis) => metrics.flat_map(|metric| curves(summary, &axis, metric)).collect(),
+                None => metrics.map(column).collect(),
+            });
         }
 
-        let first: Vec<Drawing<'_>> = match traded_metrics(summary) {
-            Some(metrics) => vec![trade_off(summary, metrics)],
-            None if summary.rows.len() == 1 && summary.changes_over_time() => {
+        let metrics = answer.metrics();
+        let first: Vec<Drawing<'_>> = match answer.view() {
+            View::Steps => {
+                return draw(Vec::from_iter(load::sustained_chart(summary)))
+                    .or_else(|| draw(load::step_charts(summary)));
+            }
+            View::TradeOff(traded) => vec![trade_off(summary, traded)],
+            View::Curves(axis) => {
+                let named = metrics.iter().take(answer.named_metrics().len().max(1));
+                named.flat_map(|&metric| curves(summary, &axis, metric)).collect()
+            }
+            View::Choices(_) => metrics.iter().copied().take(1).map(column).collect(),
+            _ if summary.rows.len() == 1 && summary.changes_over_time() => {
                 vec![Box::new(|size| Timeline::new(report).draw(size))]
             }
-            None => curves(summary, main_metric(summary)),
+            View::Figures | View::Table => Vec::new(),
         };
-        draw(first).or_else(|| draw(featured(summary).into_iter().take(3).map(column).collect()))
+        draw(first).or_else(|| draw(metrics.into_iter().take(3).map(column).collect()))
     }
 }

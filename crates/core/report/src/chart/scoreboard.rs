@@ -11,13 +11,10 @@ use super::{
     svg::{Anchor, BOLD, Svg, text_width, truncate},
 };
 use crate::{
+    answer::{Answer, is_clear_winner},
     distribution::{bins, shared_scale},
-    layout::{
-        featured::{cell, statistic_name},
-        rows::ratio,
-        with_warning_markers,
-    },
-    scale::{Scale, tick_label},
+    layout::{Cell, rows::ratio, with_warning_markers},
+    scale::Scale,
 };
 
 const MIN_ROW_HEIGHT: f64 = 58.0;
@@ -74,23 +71,26 @@ fn row_height(report: &Report, size: Size) -> f64 {
 }
 
 /// The first column: each row's name, and its traffic relative to the baseline.
-pub(crate) fn relative_column(report: &Report, size: Size) -> Chart {
+pub(crate) fn relative_column(report: &Report, answer: &Answer<'_>, size: Size) -> Chart {
     let entries = entries(report);
     let height = row_height(report, size);
-    let largest = entries.iter().filter_map(|entry| entry.row.relative).fold(0.0, f64::max);
+    let ratios = answer.ratios();
+    let largest = ratios.by_row.values().copied().fold(0.0, f64::max);
 
     let mut svg = Svg::new(size.width, height * entries.len() as f64 + AXIS_HEIGHT);
     for (index, entry) in entries.iter().enumerate() {
         let top = height * index as f64;
-        draw_name(&mut svg, top, entry, "label", &entry.row.relative.map(ratio).unwrap_or_default());
-        if let Some(relative) = entry.row.relative {
+        let relative = ratios.by_row.get(&entry.row.name()).copied();
+        draw_name(&mut svg, top, entry, "label", &relative.map(ratio).unwrap_or_default());
+        if let Some(relative) = relative {
             draw_bar(&mut svg, top, entry, relative / largest);
         }
     }
 
     let title = format!("Relative {}", report.summary.ratio_metric.metric().base_name);
-    match entries.iter().find(|entry| entry.row.relative == Some(1.0)) {
-        Some(baseline) => Chart { svg, ..Chart::new("relative", &title, &format!("{} = 1", baseline.name)) },
+    let baseline = entries.iter().find(|entry| entry.row.relative == Some(1.0));
+    match ratios.choice.or(baseline.map(|entry| entry.name.clone())) {
+        Some(baseline) => Chart { svg, ..Chart::new("relative", &title, &format!("{baseline} = 1")) },
         None => Chart { svg, ..Chart::new("relative", "Variant", "") },
     }
 }
@@ -111,7 +111,7 @@ pub(crate) fn column(report: &Report, metric: Metric, labels: RowLabels, size: S
     let mut svg = Svg::new(size.width, bottom + AXIS_HEIGHT);
     let ticks = scale.ticks(tick_count).into_iter();
     let ticks: Vec<_> =
-        ticks.map(|tick| (scale.position(tick) * size.width, tick_label(metric.unit, tick))).collect();
+        ticks.map(|tick| (scale.position(tick) * size.width, metric.unit.show_short(tick))).collect();
 
     for (index, entry) in entries.iter().enumerate() {
         let top = height * index as f64;
@@ -130,7 +130,7 @@ pub(crate) fn column(report: &Report, metric: Metric, labels: RowLabels, size: S
         if let Some(x) = value.map(|value| scale.position(value) * size.width) {
             svg.line("marker", (x, span[0] - 3.0), (x, span[1] + 3.0));
             if labels == RowLabels::Marker {
-                svg.text("tick", Anchor::Middle, (x, span[0] - 7.0), statistic_name(metric));
+                svg.text("tick", Anchor::Middle, (x, span[0] - 7.0), metric.statistic_noun());
             }
         }
     }
@@ -140,7 +140,7 @@ pub(crate) fn column(report: &Report, metric: Metric, labels: RowLabels, size: S
         svg.axis(ticks, (bottom, bottom));
         chart.subtitle += scale.note();
         chart.captions.extend(match labels {
-            RowLabels::Values => Some(format!("The vertical line is the {}.", statistic_name(metric))),
+            RowLabels::Values => Some(format!("The vertical line is the {}.", metric.statistic_noun())),
             RowLabels::Names => Some("A vertical line marks each row's figure.".to_owned()),
             RowLabels::Marker => None,
         });
@@ -185,7 +185,7 @@ fn draw_value(
     labels: RowLabels,
 ) {
     let summary = &report.summary;
-    let cell = cell(summary, entry.row, metric).unwrap_or_else(|| NO_VALUE.to_owned().into());
+    let cell = Cell::of(summary, entry.row, metric).unwrap_or_else(|| NO_VALUE.to_owned().into());
     let (tone, text) =
         if cell.tone.is_some() { (" bad", format!("✗ {}", cell.text)) } else { ("", cell.text) };
     if labels == RowLabels::Names {
@@ -197,7 +197,9 @@ fn draw_value(
     svg.text_with_suffix(&format!("value{tone}"), y, [&text, &cell.spread]);
 
     let right = svg.width();
-    if metric.better == Better::Lower && !summary.is_sweep() && summary.is_lowest(entry.row, metric) {
+    if metric.better == Better::Lower && is_clear_winner(summary, entry.row, metric) {
+        // The winner's histogram or bar leaves room on the right.
+        let y = top + TEXT_HEIGHT + 17.0;
         svg.rect("badge good", (right - 60.0, y - 13.5), (60.0, 19.0), "");
         svg.text(
             "hint good",
@@ -205,9 +207,8 @@ fn draw_value(
             (right - 30.0, y),
             if metric.is_latency() { "fastest" } else { "lowest" },
         );
-    } else if let Some(tail) =
-        entry.row.metrics.get(metric.at(Statistic::P99)).filter(|_| metric == metric.base())
-    {
+    }
+    if let Some(tail) = entry.row.metrics.get(metric.at(Statistic::P99)).filter(|_| metric == metric.base()) {
         let aside = format!("p99 {}", tail.show(metric.unit));
         if end + 0.9 * text_width(&(cell.spread + &aside)) < right {
             svg.text("tick", Anchor::End, (right, y), &aside);

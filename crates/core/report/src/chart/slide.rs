@@ -31,9 +31,7 @@ pub(super) fn slide(layout: &Layout, title: &str, drawings: &[Drawing<'_>]) -> O
         return None;
     }
 
-    // The note about the backend is advice for the command line.
-    let facts = layout.conditions.iter().filter(|fact| fact.label != "backend");
-    let mut conditions: Vec<_> = facts.map(|fact| format!("{}: {}", fact.label, fact.text)).collect();
+    let mut conditions = vec![layout.brief.clone()];
     if !layout.warnings.is_empty() {
         let codes = distinct(layout.warnings.iter().map(|warning| warning.code.as_str()));
         conditions.push(format!("warnings: {}", codes.join(", ")));

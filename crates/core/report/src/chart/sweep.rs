@@ -24,11 +24,10 @@ pub(crate) fn varying_metrics(summary: &Summary) -> impl Iterator<Item = Metric>
     })
 }
 
-/// The charts of one metric, which share their vertical axis. There are none without a numeric parameter.
-pub(crate) fn curves<'a>(summary: &Summary, metric: Metric) -> Vec<Drawing<'a>> {
+/// The charts of one metric, which share their vertical axis. `axis` must be numeric.
+pub(crate) fn curves<'a>(summary: &Summary, axis: &Parameter, metric: Metric) -> Vec<Drawing<'a>> {
     let rows = &summary.rows;
     let mut others = summary.parameters();
-    let Some(axis) = Parameter::axis(&others).cloned() else { return Vec::new() };
     others.retain(|other| other.key != axis.key);
 
     let has_many_lines =
@@ -48,7 +47,7 @@ pub(crate) fn curves<'a>(summary: &Summary, metric: Metric) -> Vec<Drawing<'a>> 
         let mut chart = Chart::of("lines", metric);
         chart.title.insert_str(0, &place.unwrap_or_default());
 
-        let named = rows.into_iter().map(|row| (summary.row_label(row, &others), marks(row, metric, &axis)));
+        let named = rows.into_iter().map(|row| (summary.row_label(row, &others), marks(row, metric, axis)));
         let mut lines = lines(named);
         if lines.len() > MAX_VARIANTS {
             chart
@@ -57,7 +56,7 @@ pub(crate) fn curves<'a>(summary: &Summary, metric: Metric) -> Vec<Drawing<'a>> 
             lines.truncate(MAX_VARIANTS);
         }
         drawings.push(
-            LineChart { chart, x: Axis::over(&axis), y: y.clone(), lines, guides: guides.clone() }.drawing(),
+            LineChart { chart, x: Axis::over(axis), y: y.clone(), lines, guides: guides.clone() }.drawing(),
         );
     }
     drawings

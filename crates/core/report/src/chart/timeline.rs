@@ -17,7 +17,7 @@ use super::{
     Chart, MAX_VARIANTS, Size, color, colors,
     svg::{Anchor, BOLD, Svg, text_width},
 };
-use crate::scale::{Scale, tick_label};
+use crate::scale::Scale;
 
 /// Space for the y-axis labels.
 const LEFT: f64 = 66.0;
@@ -166,7 +166,7 @@ impl Timeline {
         svg.axis(axis.ticks(), (TITLE_HEIGHT, bottom));
         for tick in panel.ticks(scale) {
             svg.line("grid", (LEFT, y(tick)), (axis.right, y(tick)));
-            svg.text("tick", Anchor::End, (LEFT - 6.0, y(tick) + 4.0), &tick_label(panel.unit, tick));
+            svg.text("tick", Anchor::End, (LEFT - 6.0, y(tick) + 4.0), &panel.unit.show_short(tick));
         }
         svg.line("grid", (LEFT, bottom), (axis.right, bottom));
         marks.draw(&mut svg, TITLE_HEIGHT, bottom);

@@ -1,24 +1,12 @@
 //! Plots one metric against another, with a mark for each row.
 
-use rumormill_results::{Better, Metric, Parameter, Row, Status, Summary, Threshold, metric};
+use rumormill_results::{Better, Metric, Parameter, Row, Status, Summary, Threshold};
 
 use super::{
     Axis, Chart, Drawing, colors, group_by,
     lines::{Guide, Line, LineChart, Mark},
 };
-use crate::{
-    layout::featured::{CONVERGENCE_P99, main_metric, with_threshold},
-    scale::Scale,
-};
-
-/// If a sweep only varies settings, the metrics that they trade: bandwidth, and the latency that matters most.
-pub(crate) fn traded_metrics(summary: &Summary) -> Option<[Metric; 2]> {
-    let candidates = [main_metric(summary), CONVERGENCE_P99, metric::DETECTION];
-    let mut candidates = with_threshold(summary).into_iter().chain(candidates);
-    let latency = candidates.find(|&metric| metric.is_latency() && summary.has(metric))?;
-    let varies_settings = summary.is_sweep() && summary.parameters().iter().all(Parameter::is_node_setting);
-    varies_settings.then_some([metric::BANDWIDTH, latency])
-}
+use crate::scale::Scale;
 
 /// Draws a line along the first setting for each combination of the others, and shades what fails a threshold.
 pub(crate) fn trade_off<'a>(summary: &Summary, metrics: [Metric; 2]) -> Drawing<'a> {

@@ -12,12 +12,13 @@ pub fn render(layout: &Layout) -> String {
     let mut tests = Vec::new();
     for result in &layout.thresholds {
         for check in &result.checks {
-            let failure = (!check.passed).then(|| format!("{} {}: {check}", Status::Fail, result.threshold));
-            tests.push((format!("{scenario}/{}", check.row), result.threshold.as_str(), failure));
+            let failure = (!check.passed)
+                .then(|| format!("{} {}: {}", Status::Fail, result.threshold, result.show(check)));
+            tests.push((format!("{scenario}/{}", check.row), result.threshold.to_string(), failure));
         }
     }
     if tests.is_empty() {
-        tests.push((scenario.clone(), "the result is valid", None));
+        tests.push((scenario.clone(), "the result is valid".to_owned(), None));
     }
 
     let is_invalid = !status.is_valid();

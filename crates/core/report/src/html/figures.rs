@@ -4,16 +4,18 @@ use maud::{Markup, html};
 use rumormill_results::{Metric, Report, Row, Statistic, Summary, Unit, metric, units};
 
 use super::{
+    blocks_card,
     charts::{card_width, heading, titled, versions},
     tone_class,
 };
 use crate::{
+    Answer,
     chart::{
         Chart, Size, color,
         scoreboard::{RowLabels, column, entries, relative_column},
     },
     distribution::MAIN_HISTOGRAMS,
-    layout::featured::{cell, pictured},
+    layout::{Block, Cell, rows},
 };
 
 /// The number of metrics in the first line of a scoreboard.
@@ -22,18 +24,20 @@ const COLUMN_GAP: f64 = 32.0;
 const TAILS: [Statistic; 3] = [Statistic::P90, Statistic::P99, Statistic::Max];
 
 /// The parts of the traffic, and the message types of the first two.
-const PARTS: [&str; 3] = ["Values", "Versions", "Transport and membership"];
+pub(super) const PARTS: [&str; 3] = ["Values", "Versions", "Transport and membership"];
 const PART_TYPES: [&[&str]; 2] = [&["full-state", "delta"], &["digest", "announce", "pull"]];
 
 /// The distributions get large cards, and other metrics small ones. The line with the main metric comes first.
-pub(super) fn cards(report: &Report, row: &Row) -> Markup {
+pub(super) fn cards(report: &Report, answer: &Answer<'_>, row: &Row) -> Markup {
     let has_histogram = |metric: Metric| match report.histograms.first() {
         Some(all) if all.iter().next().is_some() => all.get(metric).is_some(),
         _ => true,
     };
-    let metrics = pictured(&report.summary);
-    let (large, mut small): (Vec<Metric>, Vec<_>) =
+    let metrics = answer.metrics();
+    let (mut large, mut small): (Vec<Metric>, Vec<_>) =
         metrics.iter().partition(|&&metric| MAIN_HISTOGRAMS.contains(&metric) && has_histogram(metric));
+    // A card's tail stands in for its percentiles, so it takes their place in the order.
+    large.sort_by_key(|base| metrics.iter().position(|metric| metric.base() == *base));
     small.retain(|metric| !large.iter().any(|base| TAILS.map(|tail| base.at(tail)).contains(metric)));
 
     let size = Size { width: card_width(large.len().max(1)), height: 140.0 };
@@ -52,7 +56,7 @@ fn card(report: &Report, row: &Row, metric: Metric, size: Option<Size>) -> Marku
     let draw = |size| column(report, metric, RowLabels::Marker, size);
     let charts = size.and_then(|size| draw(size).zip(draw(size.narrow())));
     let titles = charts.clone().map_or_else(|| Chart::of("", metric), |(wide, _)| wide);
-    let value = cell(&report.summary, row, metric).unwrap_or_default();
+    let value = Cell::of(&report.summary, row, metric).unwrap_or_default();
 
     html! {
         figure.card data-chart=[charts.as_ref().map(|(wide, _)| wide.kind)] data-metric=(metric) {
@@ -68,7 +72,7 @@ fn tail(summary: &Summary, row: &Row, metric: Metric) -> Markup {
     html! {
         dl.stats {
             @for statistic in TAILS {
-                @let value = cell(summary, row, metric.at(statistic)).unwrap_or_default();
+                @let value = Cell::of(summary, row, metric.at(statistic)).unwrap_or_default();
                 @let is_peak = statistic == Statistic::Max && metric.unit == Unit::Rate;
                 div {
                     dt { (if is_peak { "1 s peak" } else { statistic.name() }) }
@@ -81,14 +85,15 @@ fn tail(summary: &Summary, row: &Row, metric: Metric) -> Markup {
 }
 
 /// The first metrics stand next to a column of names, and any others repeat the names.
-pub(super) fn scoreboard(report: &Report, metrics: &[Metric]) -> Markup {
+pub(super) fn scoreboard(report: &Report, answer: &Answer<'_>, metrics: &[Metric]) -> Markup {
+    let (errors, metrics): (Vec<Metric>, Vec<_>) = metrics.iter().partition(|metric| metric.is_error_count());
     let (leading, others) = metrics.split_at(metrics.len().min(LEADING));
     let size = |columns: usize, height| Size {
         width: (card_width(1) + COLUMN_GAP) / columns as f64 - COLUMN_GAP,
         height,
     };
     let first_size = size(leading.len() + 1, 20.0 + 73.0 * report.summary.rows.len().min(5) as f64);
-    let names = relative_column(report, first_size);
+    let names = relative_column(report, answer, first_size);
 
     let figure = |metric, labels, size: Size| {
         let wide = column(report, metric, labels, size);
@@ -104,6 +109,7 @@ pub(super) fn scoreboard(report: &Report, metrics: &[Metric]) -> Markup {
             figure.wide { (titled(&names, &Chart::default())) }
             @for &metric in leading { (figure(metric, RowLabels::Values, first_size)) }
         }
+        (error_table(answer, &errors))
         @for group in others.chunks(LEADING + 1) {
             section.card.score {
                 @for &metric in group { (figure(metric, RowLabels::Names, size(group.len(), 0.0))) }
@@ -112,16 +118,25 @@ pub(super) fn scoreboard(report: &Report, metrics: &[Metric]) -> Markup {
     }
 }
 
+/// Lists only the rows that have errors.
+fn error_table(answer: &Answer<'_>, errors: &[Metric]) -> Markup {
+    let all = Vec::from_iter(&answer.summary.rows);
+    let mut table = rows::table(answer, &all, errors);
+    let mut are_affected = all.iter().map(|row| errors.iter().any(|&metric| row.metrics.count(metric) > 0));
+    table.rows.retain(|_| are_affected.next() == Some(true));
+    blocks_card(&[Block::Table(table)])
+}
+
 /// One of the [`PARTS`] of a row's traffic.
 #[derive(Default)]
-struct Part {
+pub(super) struct Part {
     bytes_per_second: f64,
     /// The message types with their rates.
     types: Vec<String>,
 }
 
 /// `None` unless the row is our own node, because we can't tell what other code puts in its messages.
-fn parts(row: &Row) -> Option<[Part; 3]> {
+pub(super) fn parts(row: &Row) -> Option<[Part; 3]> {
     row.strategy()?;
     let mut parts: [Part; 3] = Default::default();
     for (metric, value) in row.metrics.iter().filter(|(_, value)| value.number != 0.0) {
@@ -145,7 +160,7 @@ pub(super) fn bytes_card(report: &Report) -> Option<Markup> {
             div.stack {
                 @for (parts, entry) in &rows {
                     b { @if !is_single { span.swatch.(color(entry.color)) {} (entry.name) } }
-                    (stacked_bar(parts))
+                    (stacked_bar(parts, true))
                 }
             }
             ul.parts.single[is_single] {
@@ -161,14 +176,14 @@ pub(super) fn bytes_card(report: &Report) -> Option<Markup> {
     })
 }
 
-fn stacked_bar(parts: &[Part]) -> Markup {
+pub(super) fn stacked_bar(parts: &[Part], has_labels: bool) -> Markup {
     let total: f64 = parts.iter().map(|part| part.bytes_per_second).sum();
     html! {
         div.bar {
             @for (index, part) in parts.iter().enumerate().filter(|(_, part)| part.bytes_per_second > 0.0) {
                 @let percent = 100.0 * part.bytes_per_second / total;
                 span.{ "part" (index) } style=(format!("flex: {percent:.1}")) title=(part.types.join("\n")) {
-                    @if percent >= 9.5 { (format!("{percent:.0}%")) }
+                    @if has_labels && percent >= 9.5 { (format!("{percent:.0}%")) }
                 }
             }
         }

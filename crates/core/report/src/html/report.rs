@@ -1,48 +1,50 @@
 //! Chooses the charts and tables for each kind of result.
 
 use maud::{Markup, PreEscaped, html};
-use rumormill_results::{
-    Metric, Parameter, Report, Summary, SummaryKind, format::distinct, metric, redact_line,
-};
+use rumormill_results::{Metric, Parameter, Report, Summary, format::distinct, metric, redact_line};
 
 use super::{
     Page, blocks_card,
     charts::{card_width, chart_card, chart_grid},
+    choices::choices,
     figures::{bytes_card, cards, scoreboard},
     folded,
 };
 use crate::{
+    answer::{Answer, View},
     chart::{
         Size, Timeline, cumulative, load,
         sweep::{curves, varying_metrics},
-        trade_off::{trade_off, traded_metrics},
+        trade_off::trade_off,
     },
     distribution::MAIN_HISTOGRAMS,
     export,
-    layout::{
-        Block, Detail, Layout, all_metrics, differences,
-        featured::{featured, pictured, with_threshold},
-        load::all_steps,
-        rows, stages,
-    },
+    layout::{Block, Detail, Layout, all_metrics, differences, load::all_steps, rows, stages},
 };
 
 /// The complete report. Scripts can read `summary.json` from its element `#summary`.
 pub fn report(report: &Report, layout: &Layout) -> String {
     let summary = &report.summary;
-    let has_curves = Parameter::axis(&summary.parameters()).is_some();
-    let mut page = match summary.kind {
-        SummaryKind::Load(_) => load_page(summary, layout),
-        SummaryKind::Diff => {
-            let folds = html! { (folded("Timeline", timeline(&Timeline::new(report)))) (histograms(report)) };
+    let answer = &Answer::new(summary);
+    let mut page = match answer.view() {
+        View::Steps => load_page(summary, layout),
+        View::Table => {
+            let folds =
+                html! { (folded("Timeline", timeline(&Timeline::new(report)))) (histograms(report, answer)) };
             Page { lead: blocks_card(&layout.blocks), folds, ..Page::default() }
         }
-        SummaryKind::Runs
-            if has_curves || traded_metrics(summary).is_some() || !summary.shows_histograms() =>
-        {
-            sweep_page(report, layout)
+        View::TradeOff(traded) => {
+            Page { lead: ranking(answer, traded), folds: sweep_folds(report, answer, &[]), ..Page::default() }
         }
-        SummaryKind::Runs => run_page(report),
+        View::Curves(axis) => curves_page(report, answer, &axis, layout),
+        View::Choices(axis) => {
+            let body =
+                blocks_card(&Vec::from_iter(differences::table(summary, Detail::Summary).map(Block::Table)));
+            let table = blocks_card(&[Block::Table(rows::full_table(answer))]);
+            let folds = html! { (folded("Table", table)) (histograms(report, answer)) };
+            Page { lead: choices(answer, &axis), body, folds, progress: None }
+        }
+        View::Figures => run_page(report, answer),
     };
 
     page.folds = html! {
@@ -60,11 +62,11 @@ pub fn report(report: &Report, layout: &Layout) -> String {
 }
 
 /// The page of a single run or a comparison.
-fn run_page(report: &Report) -> Page {
+fn run_page(report: &Report, answer: &Answer<'_>) -> Page {
     let summary = &report.summary;
     let lead = match &summary.rows[..] {
-        [row] => cards(report, row),
-        _ => scoreboard(report, &pictured(summary)),
+        [row] => cards(report, answer, row),
+        _ => scoreboard(report, answer, &answer.metrics()),
     };
 
     let timeline = timeline(&Timeline::new(report));
@@ -85,36 +87,46 @@ fn run_page(report: &Report) -> Page {
     Page { lead, body, folds, progress: None }
 }
 
-fn sweep_page(report: &Report, layout: &Layout) -> Page {
-    let summary = &report.summary;
-    let grid = |metrics: &[Metric]| {
-        chart_grid(&Vec::from_iter(metrics.iter().flat_map(|&metric| curves(summary, metric))))
-    };
-    let mut metrics =
-        distinct(featured(summary).into_iter().take(1).chain(with_threshold(summary)).chain(MAIN_HISTOGRAMS));
-    metrics.retain(|&metric| summary.has(metric));
+fn curves_page(report: &Report, answer: &Answer<'_>, axis: &Parameter, layout: &Layout) -> Page {
+    let mut metrics = distinct(answer.leading_metrics().into_iter().chain(answer.metrics()));
     metrics.truncate(2);
+    Page {
+        lead: curve_grid(&report.summary, axis, &metrics),
+        body: blocks_card(&layout.blocks),
+        folds: sweep_folds(report, answer, &metrics),
+        progress: None,
+    }
+}
 
-    let mut page = match traded_metrics(summary) {
-        Some(traded) => Page { lead: ranking(summary, traded), ..Page::default() },
-        None => Page { lead: grid(&metrics), body: blocks_card(&layout.blocks), ..Page::default() },
-    };
-    let others: Vec<_> = varying_metrics(summary).filter(|metric| !metrics.contains(metric)).collect();
-    page.folds = html! { (histograms(report)) (folded("More charts", grid(&others))) };
-    page
+fn curve_grid(summary: &Summary, axis: &Parameter, metrics: &[Metric]) -> Markup {
+    chart_grid(&Vec::from_iter(metrics.iter().flat_map(|&metric| curves(summary, axis, metric))))
+}
+
+/// The histograms, and the curves of the metrics that aren't `shown` already.
+fn sweep_folds(report: &Report, answer: &Answer<'_>, shown: &[Metric]) -> Markup {
+    let others: Vec<_> = varying_metrics(&report.summary).filter(|metric| !shown.contains(metric)).collect();
+    let curves = answer.numeric_axis().map(|axis| curve_grid(&report.summary, &axis, &others));
+    html! { (histograms(report, answer)) (folded("More charts", curves.unwrap_or_default())) }
 }
 
 /// The trade-off next to its rows, starting with the cheapest that passes.
-fn ranking(summary: &Summary, traded: [Metric; 2]) -> Markup {
+fn ranking(answer: &Answer<'_>, traded: [Metric; 2]) -> Markup {
+    let summary = answer.summary;
     let mut rows = Vec::from_iter(&summary.rows);
     rows.sort_by_key(|row| (row.status, row.metrics.count(metric::BANDWIDTH)));
-    let errors = featured(summary).into_iter().filter(|metric| metric.is_error_count());
-    let metrics = distinct(traded.into_iter().chain(with_threshold(summary)).chain(errors));
+    let errors = answer.metrics().into_iter().filter(|metric| metric.is_error_count());
+    let mut metrics = distinct(traded.into_iter().chain(answer.limited_metrics()));
+    for main in MAIN_HISTOGRAMS {
+        if metrics.iter().all(|metric| metric.base() != main) {
+            metrics.push(main);
+        }
+    }
+    let metrics = distinct(metrics.into_iter().chain(errors));
 
     html! {
         div.cards.ranking {
             (chart_card(&trade_off(summary, traded), Size { width: card_width(2), height: 320.0 }))
-            (blocks_card(&[Block::Table(rows::table(summary, &rows, &metrics))]))
+            (blocks_card(&[Block::Table(rows::table(answer, &rows, &metrics))]))
         }
     }
 }
@@ -131,10 +143,10 @@ pub(super) fn timeline(timeline: &Timeline) -> Markup {
     chart_card(&|size| timeline.draw(size), Size { width: card_width(1), height: 0.0 })
 }
 
-fn histograms(report: &Report) -> Markup {
+fn histograms(report: &Report, answer: &Answer<'_>) -> Markup {
     let mut metrics = Vec::from(MAIN_HISTOGRAMS);
     metrics.retain(|&metric| report.histograms.iter().any(|all| all.get(metric).is_some()));
-    html! { @if !metrics.is_empty() { (folded("Histograms", scoreboard(report, &metrics))) } }
+    html! { @if !metrics.is_empty() { (folded("Histograms", scoreboard(report, answer, &metrics))) } }
 }
 
 /// The scenario that all rows share, or else that of each variant.

@@ -1,14 +1,11 @@
 //! The lines that say what was checked, and how it went.
 
 use rumormill_results::{
-    Check, Metric, NotChecked, Row, Statistic, Summary, SummaryKind, Threshold, ThresholdResult,
-    format::distinct, metric, text::list, units,
+    Check, Metric, NotChecked, Requirement, Row, Statistic, Summary, ThresholdResult, format::distinct,
+    metric, text::list, units,
 };
 
-use super::{
-    Notice, Tone,
-    featured::{ERRORS, heading},
-};
+use super::{Notice, Tone};
 
 /// The errors of all rows, followed by the checks that every row passed and those that weren't possible.
 pub(super) fn checks(summary: &Summary) -> Vec<Notice> {
@@ -18,7 +15,7 @@ pub(super) fn checks(summary: &Summary) -> Vec<Notice> {
     let hours = units::significant(seconds / 3_600.0);
     let observed = if seconds > 0.0 { format!(" in {hours} node-hours") } else { String::new() };
 
-    let mut failed = errors(&rows, &ERRORS.map(|(metric, _)| metric));
+    let mut failed = errors(&rows);
     if total(&rows, metric::FALSE_POSITIVES) > 0 {
         failed += &observed;
     }
@@ -40,7 +37,7 @@ pub(super) fn checks(summary: &Summary) -> Vec<Notice> {
         passed.push(format!("no false positives{observed}"));
     }
 
-    if let Some(first) = passed.first_mut().filter(|_| matches!(summary.kind, SummaryKind::Load(_))) {
+    if let Some(first) = passed.first_mut().filter(|_| summary.is_load_test()) {
         first.insert_str(0, "in the steps that passed: ");
     }
 
@@ -83,27 +80,30 @@ fn total(rows: &[&Row], metric: Metric) -> u64 {
 }
 
 /// The totals that aren't zero, as in `12 undelivered writes and 1 diverged node`.
-pub(super) fn errors(rows: &[&Row], metrics: &[Metric]) -> String {
-    let counts =
-        metrics.iter().filter_map(|&metric| match (total(rows, metric), heading(metric).join(" ")) {
-            (0, _) => None,
-            (1, noun) => Some(format!("1 {}", noun.replace("shes", "sh").trim_end_matches('s'))),
-            (count, noun) => Some(format!("{} {noun}", units::count(count))),
-        });
-    list(&Vec::from_iter(counts))
+fn errors(rows: &[&Row]) -> String {
+    let mut metrics = metric::TABLE.to_vec();
+    metrics
+        .retain(|&metric| metric.is_featured() && metric.is_error_count() && metric != metric::LOST_WRITES);
+    // The observed time follows the false positives.
+    metrics.sort_by_key(|&metric| metric == metric::FALSE_POSITIVES);
+
+    let totals = metrics.into_iter().map(|metric| (metric, total(rows, metric)));
+    list(&Vec::from_iter(totals.filter(|&(_, count)| count > 0).map(|(metric, count)| metric.counted(count))))
 }
 
 /// A threshold with its value, or the number of rows that fail it. Tables mark which ones.
 pub(super) fn threshold(result: &ThresholdResult) -> Notice {
-    let is_in_bits = result.threshold.to_lowercase().trim_end_matches("/s").ends_with("bit");
+    let is_in_bits = result.parsed().is_some_and(|threshold| threshold.is_in_bits);
     let rows = result.checks.len();
     let failed: Vec<_> = result.checks.iter().filter(|check| !check.passed).collect();
     let mut outcome = match (&result.checks[..], &failed[..]) {
-        ([only], [_]) if result.threshold.ends_with("regress") => format!(", but is now {only}"),
-        ([only @ Check { value: Some(rate), .. }], _) if is_in_bits => {
-            format!(": {only} ({})", units::bits_per_second(*rate))
+        ([only], [_]) if matches!(result.threshold, Requirement::NoRegression(_)) => {
+            format!(", but is now {}", result.show(only))
         }
-        ([only], _) => format!(": {only}"),
+        ([only @ Check { value: Some(rate), .. }], _) if is_in_bits => {
+            format!(": {} ({})", result.show(only), units::bits_per_second(*rate))
+        }
+        ([only], _) => format!(": {}", result.show(only)),
         (_, []) => " passes in every row".to_owned(),
         _ => format!(" fails in {} of {rows} rows", failed.len()),
     };
@@ -119,10 +119,10 @@ pub(super) fn threshold(result: &ThresholdResult) -> Notice {
         outcome += &format!(" ({})", notes.join("; "));
     }
 
-    let statistic =
-        Threshold::parse(&result.threshold, true).ok().and_then(|parsed| parsed.metric().statistic);
-    if statistic == Some(Statistic::P50) && !result.threshold.contains("-p50") {
+    if result.parsed().is_some_and(|threshold| {
+        threshold.omits_statistic && threshold.metric().statistic == Some(Statistic::P50)
+    }) {
         outcome += " (median)";
     }
-    Notice::new(Tone::from_passed(result.passed), result.threshold.clone() + &outcome)
+    Notice::new(Tone::from_passed(result.passed), format!("{}{outcome}", result.threshold))
 }

@@ -163,7 +163,12 @@ fn omitted_recovery(clusters: &[&Conditions]) -> Option<String> {
     Some(format!("the measurement ends {when} the recovery"))
 }
 
-pub(super) fn cluster_sizes(clusters: &[&Conditions]) -> Option<String> {
+/// The nodes, the writes and the network in one line.
+pub(super) fn brief(summary: &Summary) -> String {
+    format!("{} {}.", setting(summary), rumormill_results::text::capitalize(&network(&summary.conditions())))
+}
+
+pub(crate) fn cluster_sizes(clusters: &[&Conditions]) -> Option<String> {
     let sizes = clusters.iter().flat_map(|cluster| cluster.size_range.unwrap_or([cluster.nodes; 2]));
     range(sizes.map(|nodes| nodes as f64), short_number)
 }

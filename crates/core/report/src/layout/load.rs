@@ -6,10 +6,7 @@ use rumormill_results::{
     metric, units,
 };
 
-use super::{
-    Block, Detail, Fact, Priority, Table, Tone,
-    featured::{CONVERGENCE_P99, cell, heading, is_noteworthy},
-};
+use super::{Block, Cell, Detail, Fact, Priority, Table, Tone};
 
 /// Several tests are compared in one table, and list their steps only on request.
 pub(super) fn blocks(summary: &Summary, detail: Detail) -> Vec<Block> {
@@ -55,11 +52,11 @@ fn table(summary: &Summary) -> Table {
 
     let passing =
         tests.clone().map(|test| summary.reported_step(test).filter(|row| row.status == Status::Pass));
-    for metric in [CONVERGENCE_P99, metric::BANDWIDTH, metric::DELIVERIES_PER_CPU] {
+    for metric in [metric::CONVERGENCE_P99, metric::BANDWIDTH, metric::DELIVERIES_PER_CPU] {
         table.ranked_column(
             Priority::High,
-            heading(metric),
-            passing.clone().map(|row| cell(summary, row?, metric)),
+            metric.heading(),
+            passing.clone().map(|row| Cell::of(summary, row?, metric)),
         );
     }
     for (line, test) in table.rows.iter_mut().zip(tests) {
@@ -76,20 +73,23 @@ fn steps(summary: &Summary, test: usize) -> Vec<Block> {
     let durations = rows.iter().map(|row| Some(time(row.cluster()?.measured_seconds)));
     table.ranked_column(Priority::High, ["", "duration"], durations);
     let resources = [metric::BANDWIDTH, metric::UPLINK, metric::DOWNLINK];
-    for metric in [metric::DELIVERED, CONVERGENCE_P99].into_iter().chain(resources) {
+    for metric in [metric::DELIVERED, metric::CONVERGENCE_P99].into_iter().chain(resources) {
         table.ranked_column(
             Priority::High,
-            heading(metric),
-            rows.iter().map(|row| cell(summary, row, metric)),
+            metric.heading(),
+            rows.iter().map(|row| Cell::of(summary, row, metric)),
         );
     }
     let cpus = steps.iter().map(|step| step.cpu_utilization.map(units::percent));
     table.ranked_column(Priority::High, ["busiest", "CPU"], cpus);
-    for metric in metric::DATA_LOSSES.into_iter().filter(|&metric| is_noteworthy(summary, metric)) {
+    for metric in metric::DATA_LOSSES
+        .into_iter()
+        .filter(|&metric| summary.rows.iter().any(|row| row.metrics.count(metric) > 0))
+    {
         table.ranked_column(
             Priority::Threshold,
-            heading(metric),
-            rows.iter().map(|row| cell(summary, row, metric)),
+            metric.heading(),
+            rows.iter().map(|row| Cell::of(summary, row, metric)),
         );
     }
 
@@ -113,14 +113,14 @@ fn steps(summary: &Summary, test: usize) -> Vec<Block> {
 pub(super) fn criteria(summary: &Summary) -> String {
     let limits = summary.load_tests().iter().filter_map(|test| test.convergence_limit).map(|limit| {
         let origin = if limit > 1.0 { " (twice the slowest p99 at a light load)" } else { "" };
-        format!("{CONVERGENCE_P99} ≤ {}{origin}", time(limit))
+        format!("{} ≤ {}{origin}", metric::CONVERGENCE_P99, time(limit))
     });
     let own = summary.load_tests().iter().flat_map(|test| test.step_thresholds.iter().cloned());
     distinct(limits.chain(own).chain(["no backlog grows".to_owned()])).join(", ")
 }
 
 /// The title, if the tests have rates that can be taken at face value.
-pub(super) fn answer(summary: &Summary, nodes: &str) -> Option<String> {
+pub(crate) fn answer(summary: &Summary, nodes: &str) -> Option<String> {
     let rate = |test: &LoadResult| test.show_sustained().replace('≥', "at least");
     match summary.load_tests() {
         all if all.iter().all(|test| test.sustained == 0.0) => {
@@ -146,7 +146,7 @@ pub(super) fn answer(summary: &Summary, nodes: &str) -> Option<String> {
 }
 
 /// The margin and the bottleneck of a single test.
-pub(super) fn remark(test: &LoadResult) -> Option<String> {
+pub(crate) fn remark(test: &LoadResult) -> Option<String> {
     let mut text = format!("Bottleneck of {}: {}.", test.variant, bottleneck(test)?);
     if test.confirmed && test.highest_passing > test.sustained {
         let highest = writes_per_second(test.highest_passing);

@@ -4,11 +4,8 @@ use rumormill_results::{
     Conditions, Metric, Parameter, Point, Row, Status, Summary, format::distinct, metric, units,
 };
 
-use super::{
-    Cell, Priority, Table, Tone,
-    featured::{CONVERGENCE_P99, ERRORS, cell, featured, heading, main_metric, with_threshold},
-    with_warning_markers,
-};
+use super::{Cell, Priority, Table, Tone, with_warning_markers};
+use crate::{Answer, MAIN_HISTOGRAMS};
 
 impl Table {
     /// Starts a table of variants at sweep points, with the columns that tell them apart.
@@ -41,50 +38,44 @@ impl Table {
     }
 }
 
-/// The table with all featured metrics.
-pub(crate) fn full_table(summary: &Summary) -> Table {
-    let mut metrics = featured(summary);
+/// The table with all of an answer's metrics.
+pub(crate) fn full_table(answer: &Answer<'_>) -> Table {
+    let mut metrics = answer.metrics();
     if let Some(median) = metrics.iter().position(|metric| *metric == metric::CONVERGENCE) {
-        metrics.insert(median + 1, CONVERGENCE_P99);
+        metrics.insert(median + 1, metric::CONVERGENCE_P99);
     }
-    table(summary, &Vec::from_iter(&summary.rows), &distinct(metrics))
+    table(answer, &Vec::from_iter(&answer.summary.rows), &distinct(metrics))
 }
 
-pub(crate) fn table(summary: &Summary, rows: &[&Row], metrics: &[Metric]) -> Table {
+pub(crate) fn table(answer: &Answer<'_>, rows: &[&Row], metrics: &[Metric]) -> Table {
+    let summary = answer.summary;
     let variants: Vec<_> = rows.iter().map(|row| (&row.point, row.variant.as_str(), row.cluster())).collect();
     let mut table = Table::with_variants(summary, &variants);
 
-    let main = main_metric(summary);
+    let leading = answer.leading_metrics();
     let has_faults = summary.conditions().iter().any(|cluster| !cluster.faults.is_empty());
-    let has_errors = ERRORS.iter().any(|(error, _)| metrics.contains(error));
-    // Faults delay only a few writes, so the median hides them. Errors need the space even more.
-    let needs_tail = has_faults && !has_errors && matches!(main, metric::BANDWIDTH | metric::DETECTION);
 
-    for &metric in metrics {
+    for (position, &metric) in metrics.iter().enumerate() {
+        let is_main = position == 0;
         let priority = match metric {
-            _ if metric == main => Priority::Required,
-            _ if with_threshold(summary).contains(&metric) => Priority::Threshold,
-            CONVERGENCE_P99 if needs_tail => Priority::High,
-            CONVERGENCE_P99 | metric::DETECTION | metric::SUPERSEDED => Priority::Low,
+            _ if is_main || MAIN_HISTOGRAMS.contains(&metric) => Priority::Required,
+            _ if leading.contains(&metric) || metric.is_error_count() => Priority::Threshold,
+            // Faults delay only a few writes, so the median hides them.
+            metric::CONVERGENCE_P99 if !has_faults => Priority::Low,
             _ => Priority::High,
         };
         let largest = rows.iter().map(|row| row.metrics.or_zero(metric)).fold(0.0, f64::max);
         let cells = rows.iter().map(|row| {
-            let bar = (metric == main).then(|| row.metrics.or_zero(metric) / largest);
-            Some(Cell {
-                bar,
-                is_strong: metric == main && !summary.is_sweep(),
-                ..cell(summary, row, metric)?
-            })
+            let bar = is_main.then(|| row.metrics.or_zero(metric) / largest);
+            Some(Cell { bar, is_strong: is_main && !summary.is_sweep(), ..Cell::of(summary, row, metric)? })
         });
-        table.ranked_column(priority, heading(metric), cells);
+        table.ranked_column(priority, metric.heading(), cells);
 
         if metric == summary.ratio_metric.metric() && summary.cheapest_passing.is_none() {
-            table.ranked_column(
-                Priority::High,
-                ["", "relative"],
-                rows.iter().map(|row| row.relative.map(ratio)),
-            );
+            let ratios = answer.ratios();
+            let heading = ratios.choice.as_ref().map_or(["", "relative"], |choice| ["relative to", choice]);
+            let cells = rows.iter().map(|row| ratios.by_row.get(&row.name()).copied().map(ratio));
+            table.ranked_column(Priority::High, heading, cells);
         }
     }
     table.column(

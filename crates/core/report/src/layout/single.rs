@@ -2,20 +2,20 @@
 
 use rumormill_results::{Report, Row, Statistic, Summary, units};
 
-use super::{
-    Block, Cell, Fact, Priority, Table,
-    featured::{cell, heading, pictured, with_threshold},
-};
-use crate::distribution::MAIN_HISTOGRAMS;
+use super::{Block, Cell, Fact, Priority, Table};
+use crate::{Answer, distribution::MAIN_HISTOGRAMS};
 
-pub(super) fn blocks(report: &Report, row: &Row) -> Vec<Block> {
+pub(super) fn blocks(report: &Report, answer: &Answer<'_>, row: &Row) -> Vec<Block> {
     let summary = &report.summary;
     let mut facts = Vec::new();
-    // A threshold has its own line.
-    for metric in pictured(summary) {
-        if !MAIN_HISTOGRAMS.contains(&metric) && !with_threshold(summary).contains(&metric) {
+    // Thresholds and errors have their own lines.
+    for metric in answer.metrics() {
+        if !MAIN_HISTOGRAMS.contains(&metric.base())
+            && !metric.is_error_count()
+            && !answer.limited_metrics().contains(&metric)
+        {
             let text = row.metrics.get(metric).unwrap_or_default().show_with_stddev(metric.unit);
-            facts.push(Fact::new(heading(metric).join(" "), text));
+            facts.push(Fact::new(metric.noun(), text));
         }
     }
 
@@ -29,7 +29,7 @@ fn statistics(summary: &Summary, row: &Row) -> Table {
 
     for statistic in [Statistic::Mean, Statistic::P50, Statistic::P90, Statistic::P99, Statistic::Max] {
         let cells = metrics.clone().map(|metric| {
-            let mut cell = cell(summary, row, metric.at(statistic))?;
+            let mut cell = Cell::of(summary, row, metric.at(statistic))?;
             if statistic != Statistic::Mean {
                 cell.spread.clear();
             }

@@ -2,10 +2,7 @@
 
 use rumormill_results::{RatioMetric, Summary, Unit, format::time, metric};
 
-use super::{
-    Priority, Table,
-    featured::{CONVERGENCE_P99, heading},
-};
+use super::{Priority, Table};
 
 /// `None` without stages. Sweeps have them only in `summary.json`, and in a catch-up they only stop the writes.
 pub(crate) fn table(summary: &Summary) -> Option<Table> {
@@ -33,11 +30,11 @@ pub(crate) fn table(summary: &Summary) -> Option<Table> {
         (metric::OFFERED, Priority::Required),
         (metric::DELIVERED, Priority::High),
         (metric::CONVERGENCE, Priority::Low),
-        (CONVERGENCE_P99, Priority::High),
+        (metric::CONVERGENCE_P99, Priority::High),
         (metric::BANDWIDTH, Priority::High),
     ] {
         let cells = stages.iter().map(|stage| Some(stage.metrics.get(metric)?.show(metric.unit)));
-        table.ranked_column(priority, heading(metric), cells);
+        table.ranked_column(priority, metric.heading(), cells);
     }
 
     let recoveries = stages.iter().map(|stage| match stage.metrics.get(metric::BACKLOG_RECOVERY) {

@@ -1,6 +1,6 @@
 //! A table of formatted values, independent of the output format.
 
-use rumormill_results::{Unit, Value, format::NO_VALUE, printable};
+use rumormill_results::{Metric, Row, Summary, Unit, Value, format::NO_VALUE, printable};
 
 /// Rows of a label and one cell per column. Control characters are escaped on entry, because names come from
 /// files.
@@ -98,6 +98,12 @@ impl Tone {
 }
 
 impl Cell {
+    /// A row's value, which is marked if it failed a threshold.
+    pub(crate) fn of(summary: &Summary, row: &Row, metric: Metric) -> Option<Self> {
+        let tone = summary.has_failed(row, metric).then_some(Tone::Bad);
+        Some(Self { tone, ..Self::measured(row.metrics.get(metric)?, metric.unit) })
+    }
+
     /// A value with its standard deviation.
     pub fn measured(value: Value, unit: Unit) -> Self {
         Self { spread: value.show_stddev(unit), ..value.show(unit).into() }

@@ -5,7 +5,7 @@ use rumormill_results::{Histogram, Histograms, Metric, metric, text::width};
 use super::Palette;
 use crate::{
     distribution::{MAIN_HISTOGRAMS, bins, shared_scale},
-    scale::{Scale, tick_label},
+    scale::Scale,
 };
 
 /// The size of a histogram, in characters.
@@ -50,7 +50,7 @@ fn draw(metric: Metric, histogram: &Histogram) -> Vec<String> {
         lines.push(heights.clone().map(|eighths| EIGHTHS[eighths.saturating_sub(8 * line).min(8)]).collect());
     }
 
-    let [low, high] = [0.0, 1.0].map(|end| tick_label(metric.unit, scale.value(end)));
+    let [low, high] = [0.0, 1.0].map(|end| metric.unit.show_short(scale.value(end)));
     lines
         .push(format!("{low} {} {high}", "─".repeat(COLUMNS.saturating_sub(width(&low) + width(&high) + 2))));
     lines

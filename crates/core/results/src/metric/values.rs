@@ -49,15 +49,6 @@ impl Value {
         format!("{bound}{}{mark}", unit.show(self.number))
     }
 
-    /// Whether this value is below `other` by more than twice their combined standard deviation, and by at least
-    /// 5%. Without repetitions, a value is assumed to vary by that much.
-    pub fn is_clearly_below(&self, other: &Self) -> bool {
-        const NOISE: f64 = 0.05;
-        let [own, others] = [self, other].map(|value| value.stddev.unwrap_or(NOISE * value.number));
-        let margin = (2.0 * own.hypot(others)).max(NOISE * other.number);
-        !self.is_lower_bound && !self.is_invalid && !other.is_invalid && other.number - self.number > margin
-    }
-
     /// Like [`show`](Self::show), followed by the standard deviation as a percentage of the number.
     pub fn show_with_stddev(&self, unit: Unit) -> String {
         format!("{} {}", self.show(unit), self.show_stddev(unit)).trim_end().to_owned()

@@ -163,6 +163,8 @@ impl SummaryBuilder {
 
         data.histograms.add(run);
         data.values_error = data.values_error.max(run.details.repeated_values_error);
+        // A denominator that is a third too low already inflates a ratio by half.
+        row.repeats_values = 1.0 / (1.0 - data.values_error) >= 1.0 + SEVERE_ERROR;
         data.is_strategy = run.details.strategy.as_ref().is_some_and(|strategy| strategy.name == row.variant);
         if is_first && !self.is_sweep {
             data.first_run = Some(run.clone());
@@ -260,13 +262,15 @@ impl SummaryBuilder {
         // A row without a result doesn't say what its variant is.
         let mut measured = self.rows.iter().zip(rows).filter(|(_, row)| row.samples.runs > 0);
         let varies_settings = !summary.has_variants() || measured.all(|(data, _)| data.is_strategy);
-        if self.thresholds.is_empty() || rows.len() < 2 || !sweeps_settings || !varies_settings {
+        let is_covered = |row: &Row| {
+            self.thresholds.iter().any(|threshold| row.point.is_selected(&row.variant, threshold.selector()))
+        };
+        if !self.is_sweep || !rows.iter().all(is_covered) || !sweeps_settings || !varies_settings {
             return None;
         }
 
-        let is_sound = |row: &Row| !row.metrics.has_lost_data() && row.metrics.count(metric::UNDETECTED) == 0;
         let passing =
-            (0..rows.len()).filter(|&index| rows[index].status == Status::Pass && is_sound(&rows[index]));
+            (0..rows.len()).filter(|&index| rows[index].status == Status::Pass && rows[index].is_healthy());
         let bandwidths =
             passing.filter_map(|index| Some((rows[index].metrics.valid(metric::BANDWIDTH)?.number, index)));
         let Some((_, cheapest)) = bandwidths.min_by(|left, right| left.0.total_cmp(&right.0)) else {
@@ -282,9 +286,7 @@ impl SummaryBuilder {
         let row = &rows[index];
         row.status.is_valid()
             && self.rows[index].values_error < SEVERE_ERROR
-            && !row.warnings.iter().any(|code| {
-                [code::SYNC_BEHIND, code::LATE_DELIVERIES, code::WARM_UP_DELIVERIES].contains(&code.as_str())
-            })
+            && !row.has_shifted_traffic()
             && !row.metrics.has_lost_data()
     }
 
@@ -330,17 +332,11 @@ impl SummaryBuilder {
 
     /// The mean of the per-seed ratios, or `None` if either row's traffic can't be taken at face value.
     fn ratio(&self, metric: RatioMetric, rows: &[Row], numerator: usize, denominator: usize) -> Option<f64> {
-        let mut warnings = rows[numerator].warnings.iter().chain(&rows[denominator].warnings);
         if !self.is_fit(rows, numerator)
             || !self.is_fit(rows, denominator)
-            || warnings.any(|code| code == code::DEAD_DATA)
+            || rows[numerator].has_warning(code::DEAD_DATA)
+            || !rows[denominator].has_representative_traffic()
         {
-            return None;
-        }
-
-        // A denominator that is a third too low already inflates the ratio by half.
-        let inflation = 1.0 / (1.0 - self.rows[denominator].values_error);
-        if inflation >= 1.0 + SEVERE_ERROR {
             return None;
         }
 

@@ -5,13 +5,13 @@ use std::fmt;
 use rumormill_protocol::Error;
 use serde::{Deserialize, Serialize};
 
-use crate::{Metrics, Point, Row, Selector, Status, Threshold, Unit, Value, code, units};
+use crate::{Metric, Metrics, Point, Row, Selector, Status, Threshold, Unit, Value, code, format::pluralize};
 
 /// A threshold's outcome across all rows that it applies to.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ThresholdResult {
-    /// The threshold as the user wrote it.
-    pub threshold: String,
+    /// What was checked, which files hold as the user wrote it.
+    pub threshold: Requirement,
     /// Whether every check passed.
     pub passed: bool,
     /// One check per selected row.
@@ -20,8 +20,68 @@ pub struct ThresholdResult {
 
 impl ThresholdResult {
     /// Combines the checks of a threshold.
-    pub fn new(threshold: &impl fmt::Display, checks: Vec<Check>) -> Self {
-        Self { threshold: threshold.to_string(), passed: checks.iter().all(|check| check.passed), checks }
+    pub fn new(threshold: impl Into<Requirement>, checks: Vec<Check>) -> Self {
+        Self { threshold: threshold.into(), passed: checks.iter().all(|check| check.passed), checks }
+    }
+
+    /// The user's threshold, unless this is one of `diff`'s own rules.
+    pub const fn parsed(&self) -> Option<&Threshold> {
+        if let Requirement::Threshold(threshold) = &self.threshold { Some(threshold) } else { None }
+    }
+
+    /// Formats the value of one of the checks, with enough digits to show on which side of the limit it is.
+    pub fn show(&self, check: &Check) -> String {
+        let Some(number) = check.value else { return "not measured".to_owned() };
+        let mut text = check.unit.show_against(number, self.parsed().map_or(number, Threshold::limit));
+        if check.is_lower_bound {
+            text.insert_str(0, "> ");
+        }
+        if check.is_invalid {
+            text += " !";
+        }
+
+        if let Some(samples) = check.insufficient_sample_count {
+            text += &format!(" from only {}", pluralize(samples, "sample", "samples"));
+        }
+        if let Some(MissingSamples { metric, count }) = &check.missing_samples {
+            text += &format!(", but {}", metric.counted(*count));
+        }
+        if check.is_stopped {
+            text += " when stopped";
+        }
+        text
+    }
+}
+
+/// A threshold, or one of `diff`'s own rules.
+#[derive(Clone, Debug, PartialEq, derive_more::Display, Serialize, Deserialize)]
+#[serde(from = "String", into = "String")]
+pub enum Requirement {
+    /// A bound that the user has set.
+    Threshold(Box<Threshold>),
+    /// The metric with this name must not get worse.
+    #[display("{_0} must not regress")]
+    NoRegression(String),
+    /// Any other rule, or one that was read from a file.
+    Described(String),
+}
+
+impl From<&Threshold> for Requirement {
+    fn from(threshold: &Threshold) -> Self {
+        Self::Threshold(threshold.clone().into())
+    }
+}
+
+impl From<String> for Requirement {
+    fn from(saved: String) -> Self {
+        Threshold::parse(&saved, true)
+            .map_or(Self::Described(saved), |threshold| Self::Threshold(threshold.into()))
+    }
+}
+
+impl From<Requirement> for String {
+    fn from(requirement: Requirement) -> Self {
+        requirement.to_string()
     }
 }
 
@@ -55,7 +115,7 @@ pub struct Check {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MissingSamples {
     /// The metric that counts them.
-    pub metric: String,
+    pub metric: Metric,
     /// Their number, summed over the runs.
     pub count: u64,
 }
@@ -90,31 +150,9 @@ impl Check {
 
         if count > 0 && !row_thresholds.any(|other| other.tolerates(metric)) {
             self.passed = false;
-            self.missing_samples = Some(MissingSamples { metric: metric.name(), count });
+            self.missing_samples = Some(MissingSamples { metric, count });
         }
         self
-    }
-}
-
-/// Formats the observed value.
-impl fmt::Display for Check {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Some(number) = self.value else { return out.write_str("not measured") };
-
-        let value =
-            Value { number, stddev: None, is_lower_bound: self.is_lower_bound, is_invalid: self.is_invalid };
-        out.write_str(&value.show(self.unit))?;
-
-        if let Some(samples) = self.insufficient_sample_count {
-            write!(out, " from only {} samples", units::count(samples))?;
-        }
-        if let Some(MissingSamples { metric, count }) = &self.missing_samples {
-            write!(out, ", but {} {metric}", units::count(*count))?;
-        }
-        if self.is_stopped {
-            out.write_str(" when stopped")?;
-        }
-        Ok(())
     }
 }
 

@@ -1,0 +1,63 @@
+//! Finds what went wrong in each row, which a title must not leave out.
+
+use rumormill_results::{Metric, Row, Status, Summary, Threshold, metric};
+
+use super::Finding;
+
+/// Any asynchronous protocol loses a few writes in a crash.
+const NOTABLE_LOSS_FRACTION: f64 = 0.05;
+
+/// What matters besides overload and [lost data](metric::DATA_LOSSES), starting with the worst.
+const OTHER_ERRORS: [Metric; 7] = [
+    metric::UNDETECTED,
+    metric::CONFLICTING_DECISIONS,
+    metric::TWO_LEADERS,
+    metric::LOST_WRITES,
+    metric::FALSE_POSITIVES,
+    metric::UNNOTICED_RESTARTS,
+    metric::BACKLOG_GROWS,
+];
+
+/// The rows whose worst problem is the same.
+#[derive(Debug)]
+pub(super) struct Trouble<'a> {
+    /// The metric that shows it, which is [`metric::DELIVERED`] for an overload.
+    pub(super) metric: Metric,
+    pub(super) rows: Vec<&'a Row>,
+}
+
+/// The troubles that the finding doesn't already cover, starting with the worst.
+pub(super) fn find<'a>(summary: &'a Summary, finding: &Finding<'_>) -> Vec<Trouble<'a>> {
+    let mut rows = summary.checked_rows();
+    let mut covered = Vec::new();
+    match finding {
+        Finding::Incomplete => rows.clear(),
+        // A search expects some settings to fail.
+        Finding::BestSetting { .. } | Finding::NoSetting => rows.retain(|row| row.status == Status::Pass),
+        Finding::FailedThreshold(result, _) => covered.extend(result.parsed().map(Threshold::metric)),
+        _ => {}
+    }
+
+    let mut troubles = Vec::new();
+    for metric in [metric::DELIVERED].into_iter().chain(metric::DATA_LOSSES).chain(OTHER_ERRORS) {
+        let affected: Vec<_> = rows.extract_if(.., |row| shows_trouble(row, metric)).collect();
+        let is_covered =
+            covered.contains(&metric) && affected.iter().all(|row| summary.has_failed(row, metric));
+        if !affected.is_empty() && !is_covered {
+            troubles.push(Trouble { metric, rows: affected });
+        }
+    }
+    troubles
+}
+
+fn shows_trouble(row: &Row, metric: Metric) -> bool {
+    match metric {
+        // A load test has its own criteria for a step.
+        metric::DELIVERED | metric::BACKLOG_GROWS if row.step.is_some() => false,
+        metric::DELIVERED => row.is_overloaded(),
+        metric::LOST_WRITES => {
+            row.metrics.or_zero(metric) > NOTABLE_LOSS_FRACTION * row.samples.writes as f64
+        }
+        _ => row.metrics.or_zero(metric) > 0.0,
+    }
+}

@@ -1,0 +1,139 @@
+//! The sentences of an answer. Each one names its own subject, so that they can follow each other in any order.
+
+mod phrases;
+mod problems;
+mod remark;
+mod rows;
+mod sweeps;
+
+use rumormill_results::{
+    Conditions, Parameter, Status,
+    format::distinct,
+    text::{capitalize, list},
+};
+
+use self::phrases::amount;
+use super::{Answer, Figure, Finding, event, healthy_rows};
+use crate::layout::{cluster_sizes, load};
+
+/// The scenario names that a command gets by default, and that say nothing.
+const DEFAULT_NAMES: [&str; 4] = ["compare", "diff", "load", "run"];
+
+/// Further variants are only counted.
+const MAX_NAMED_VARIANTS: usize = 4;
+
+impl Answer<'_> {
+    /// The finding, followed by the troubles. The last sentence has no period.
+    pub fn title(&self) -> String {
+        let mut sentences = Vec::new();
+        if !matches!(self.finding, Finding::Unhealthy) {
+            sentences.push(self.statement().unwrap_or_else(|| self.describe()));
+        }
+        sentences.extend(self.supplement());
+        sentences.extend(self.trouble_sentences());
+        sentences.join(". ")
+    }
+
+    /// What went wrong, starting with the worst.
+    pub fn trouble_sentences(&self) -> Vec<String> {
+        self.troubles.iter().map(|trouble| problems::trouble(self.summary, trouble)).collect()
+    }
+
+    fn statement(&self) -> Option<String> {
+        let summary = self.summary;
+        Some(match &self.finding {
+            Finding::Incomplete | Finding::Unhealthy | Finding::Description => return None,
+            Finding::SustainedRates => load::answer(summary, &cluster_sizes(&summary.conditions())?)?,
+            Finding::BestSetting { best, rival } => {
+                let name = |row| summary.row_label(row, &summary.parameters());
+                match rival {
+                    None => format!("Cheapest passing setting: {}, at {}", name(best.row), amount(best)),
+                    Some(rival) => format!(
+                        "Cheapest passing settings, within the noise: {} ({}) and {}",
+                        name(best.row),
+                        amount(best),
+                        name(rival)
+                    ),
+                }
+            }
+            Finding::NoSetting if self.has_trouble() => "No healthy setting passes the thresholds".to_owned(),
+            Finding::NoSetting => "No setting passes the thresholds".to_owned(),
+            Finding::FailedThreshold(result, check) => problems::failed_threshold(summary, result, check),
+            Finding::RatioTrend(axis, ends) => sweeps::ratio_trend(summary, axis, *ends)?,
+            Finding::Effect { axis, change, opposite, .. } if axis.is_numeric() => {
+                sweeps::trend(summary, axis, change, opposite.as_ref())
+            }
+            Finding::Effect { axis, change, parallel, opposite } => {
+                sweeps::choice(summary, axis, change, parallel.as_ref(), opposite.as_ref())
+            }
+            Finding::NoEffect { metrics, extremes } => sweeps::no_effect(summary, metrics, extremes),
+            Finding::Ratio(headline) => rows::full_against_delta(summary, headline)?,
+            Finding::Lead { lead, traffic } => rows::lead(summary, lead, traffic.as_ref()),
+            Finding::Range(extremes) => rows::range(summary, extremes),
+            Finding::Event(figure) => rows::event(summary, figure),
+            Finding::Single(figure) => rows::single(summary, figure),
+        })
+    }
+
+    /// What the finding would otherwise seem to deny or forget.
+    fn supplement(&self) -> Option<String> {
+        let summary = self.summary;
+        let lacks_snapshot =
+            summary.conditions().iter().flat_map(|cluster| cluster.trace).any(|trace| trace.lacks_snapshot);
+        match &self.finding {
+            Finding::FailedThreshold(..) => problems::other_failures(summary),
+            Finding::Ratio(_) | Finding::RatioTrend(..) if lacks_snapshot => {
+                Some("That counts only the keys that the trace wrote".to_owned())
+            }
+            Finding::Ratio(_) | Finding::Lead { .. } => {
+                let timing =
+                    event::metric(summary).filter(|metric| !self.named_metrics().contains(metric))?;
+                let extremes = Figure::extremes(healthy_rows(summary), timing)?;
+                Some(capitalize(&format!("{} is {}", timing.noun(), phrases::span(&extremes))))
+            }
+            _ => None,
+        }
+    }
+
+    fn describe(&self) -> String {
+        let summary = self.summary;
+        let reasons = summary.warnings.iter().filter(|warning| warning.invalidates);
+        let reasons = distinct(reasons.map(|warning| warning.code.as_str())).join(", ");
+        let subject = match summary.status {
+            Status::Invalid if reasons.is_empty() => "Invalid result for",
+            Status::Invalid => &format!("Invalid result ({reasons}) for"),
+            Status::Stopped => "Stopped early: partial result for",
+            _ if summary.is_load_test() => "Load test of",
+            _ if summary.is_sweep() => "Sweep of",
+            _ => "Comparison of",
+        };
+
+        let variants: Vec<_> = summary.rows.iter().map(|row| row.variant.as_str()).collect();
+        description(subject, &variants, &summary.conditions(), &summary.parameters(), &summary.scenario)
+    }
+}
+
+/// A title such as "Sweep of delta on 100 nodes, by fanout (crash)". `subject` is its first words.
+pub fn description(
+    subject: &str,
+    variants: &[&str],
+    clusters: &[&Conditions],
+    parameters: &[Parameter],
+    scenario: &str,
+) -> String {
+    let Some(nodes) = cluster_sizes(clusters) else { return format!("{subject} {scenario}") };
+    let names = distinct(variants.iter().map(|name| (*name).to_owned()));
+    let names =
+        if names.len() > MAX_NAMED_VARIANTS { format!("{} variants", names.len()) } else { list(&names) };
+    let mut title = format!("{subject} {names} on {nodes} nodes");
+
+    let keys: Vec<_> =
+        parameters.iter().filter(|axis| !phrases::is_cluster_size(axis)).map(phrases::axis_noun).collect();
+    if !keys.is_empty() {
+        title += &format!(", by {}", list(&keys));
+    }
+    if !DEFAULT_NAMES.contains(&scenario) {
+        title += &format!(" ({scenario})");
+    }
+    title
+}

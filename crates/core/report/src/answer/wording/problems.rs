@@ -1,0 +1,118 @@
+//! Sentences about failed thresholds and unhealthy rows.
+
+use rumormill_results::{
+    Check, Row, Status, Summary, Threshold, ThresholdResult,
+    format::{bits, distinct, pluralize, write_rate},
+    metric,
+    text::{capitalize, list},
+    units,
+};
+
+use super::phrases::{nodes, subject};
+use crate::answer::trouble::Trouble;
+
+/// Further rows are only counted.
+const MAX_NAMED_ROWS: usize = 3;
+
+pub(super) fn failed_threshold(summary: &Summary, result: &ThresholdResult, check: &Check) -> String {
+    let claim = match result.parsed().filter(|threshold| !threshold.is_change()) {
+        Some(threshold) => violation(threshold, check),
+        None => format!("the check '{}' failed: {}", result.threshold, result.show(check)),
+    };
+    if summary.reported_rows().len() <= 1 {
+        return capitalize(&claim);
+    }
+
+    let row = summary.rows.iter().find(|row| row.name() == check.row);
+    format!("For {}, {claim}", row.map_or_else(|| check.row.clone(), |row| subject(summary, row)))
+}
+
+fn violation(threshold: &Threshold, check: &Check) -> String {
+    let metric = threshold.metric();
+    let noun = metric.noun();
+    let Some(value) = check.value else {
+        return format!("the threshold on {noun} fails, because nothing measured it");
+    };
+
+    let bound = if check.is_lower_bound { "at least " } else { "" };
+    let mut shown = check.unit.show_against(value, threshold.limit());
+    let mut limit = check.unit.show_exact(threshold.limit());
+    if threshold.is_in_bits {
+        shown += &format!(" ({})", units::bits_per_second(value));
+        limit = bits(8.0 * threshold.limit());
+    }
+
+    let fact = if metric.is_error_count() {
+        format!("there {} {bound}{}", if value == 1.0 { "is" } else { "are" }, metric.counted(value as u64))
+    } else {
+        format!("{noun} is {bound}{shown}")
+    };
+    let limit = format!("the {} of {limit}", if threshold.is_upper { "limit" } else { "minimum" });
+    match (threshold.accepts(value, false), &check.missing_samples) {
+        (true, Some(missing)) => format!("{fact}, but {} fail {limit}", missing.metric.bare_noun()),
+        (true, None) if check.is_lower_bound => format!("{fact}, and may be above {limit}"),
+        (true, None) => format!("{fact}, which is too uncertain to check against {limit}"),
+        _ if value > threshold.limit() => format!("{fact}, above {limit}"),
+        _ if value < threshold.limit() => format!("{fact}, below {limit}"),
+        _ => format!("{fact}, which isn't {} {limit}", if threshold.is_upper { "below" } else { "above" }),
+    }
+}
+
+/// Says which rows pass, or else how many more checks fail.
+pub(super) fn other_failures(summary: &Summary) -> Option<String> {
+    let checks = summary.thresholds.iter().flat_map(|result| &result.checks);
+    let others = checks.filter(|check| !check.passed).skip(1).count() as u64;
+    let passing: Vec<_> = summary.rows.iter().filter(|row| row.status == Status::Pass).collect();
+    let are_all_checked = summary.rows.iter().all(|row| row.status != Status::Ok && row.step.is_none());
+
+    match passing[..] {
+        _ if others == 0 => None,
+        [only] if are_all_checked => Some(format!("Only {} passes", subject(summary, only))),
+        _ => Some(pluralize(others, "more check fails", "more checks fail")),
+    }
+}
+
+pub(super) fn trouble(summary: &Summary, &Trouble { metric, ref rows }: &Trouble<'_>) -> String {
+    let is_whole = summary.rows.len() == 1;
+    let who = if is_whole { "The cluster".to_owned() } else { names(summary, rows) };
+    let total: f64 = rows.iter().map(|row| row.metrics.or_zero(metric)).sum();
+    let writes = pluralize(total as u64, "write", "writes");
+    let scope = match rows[..] {
+        [row] if row.samples.runs > 1 => format!(" in {} runs", row.samples.runs),
+        [_] => String::new(),
+        _ => " in all".to_owned(),
+    };
+
+    match (metric, &rows[..]) {
+        (metric::DELIVERED, [row]) => {
+            let rates = format!(
+                "{} of {} writes/s",
+                write_rate(total),
+                write_rate(row.metrics.or_zero(metric::OFFERED))
+            );
+            if is_whole {
+                format!("{} can't keep up: they deliver {rates}", nodes(row))
+            } else {
+                format!("{who} can't keep up: it delivers {rates}")
+            }
+        }
+        (metric::DELIVERED, _) => format!("{who} can't keep up with the writes"),
+        (metric::BACKLOG_GROWS, _) => format!("{who} built up a backlog"),
+        (metric::TWO_LEADERS, _) => format!("{who} had two leaders at once"),
+        (metric::UNDELIVERED, _) => format!("{who} failed to deliver {writes}{scope}"),
+        (metric::LOST_WRITES, _) => format!("{who} lost {writes}{scope} when nodes went down"),
+        _ => format!("{who} had {}{scope}", metric.counted(total as u64)),
+    }
+}
+
+fn names(summary: &Summary, rows: &[&Row]) -> String {
+    let variants = distinct(rows.iter().map(|row| row.variant.clone()));
+    let all_of_variants = summary.rows.iter().filter(|row| variants.contains(&row.variant)).count();
+    match rows.len() {
+        _ if summary.is_load_test() => format!("In the steps that passed, {}", list(&variants)),
+        count if count == summary.rows.len() && count > 2 => format!("The {count} rows"),
+        count if count == all_of_variants => list(&variants),
+        ..=MAX_NAMED_ROWS => list(&Vec::from_iter(rows.iter().map(|row| subject(summary, row)))),
+        count => format!("{} and {} more rows", subject(summary, rows[0]), count - 1),
+    }
+}

@@ -1,0 +1,147 @@
+//! Sentences about one row, or about the variants of one point.
+
+use rumormill_results::{
+    Headline, Metric, RatioMetric, Row, Statistic, Summary, metric, text::capitalize, units,
+};
+use rumormill_scenario::FaultKind;
+
+use super::phrases::{amount, circumstances, is_cluster_size, nodes, settings, span, subject};
+use crate::{
+    answer::{Change, Figure},
+    layout::rows::ratio,
+};
+
+/// A larger saving would round to 100%.
+const MAX_FACTOR_AS_PERCENT: f64 = 500.0;
+
+pub(super) fn single(summary: &Summary, figure: &Figure<'_>) -> String {
+    let name = long_name(summary, figure.row);
+    let claim = match (figure.metric, action(figure.metric)) {
+        (metric::BANDWIDTH, _) => format!("{name} sends an average of {} per node", amount(figure)),
+        (metric, Some(action)) if metric.statistic == Some(Statistic::P50) => {
+            format!("{name} {action} in a median of {}", amount(figure))
+        }
+        (_, Some(action)) => format!("{name} {action} in {}", amount(figure)),
+        (metric, None) => format!("{} is {} for {name}", metric.noun(), amount(figure)),
+    };
+    format!("{}, {claim}", circumstances(figure.row))
+}
+
+pub(super) fn event(summary: &Summary, figure: &Figure<'_>) -> String {
+    let row = figure.row;
+    let has_only_crashes =
+        row.cluster().is_some_and(|cluster| cluster.faults.keys().eq([FaultKind::Crash.name()]));
+    match (figure.metric, Figure::of(row, metric::CATCH_UP_BYTES)) {
+        (metric::ELECTION_LATENCY, _) if has_only_crashes && summary.rows.len() == 1 => {
+            format!(
+                "After the leader crashes, {} elect a new one in a median of {}",
+                nodes(row),
+                amount(figure)
+            )
+        }
+        (metric::CATCH_UP, Some(traffic)) => {
+            format!("{}, for {} per node", single(summary, figure), amount(&traffic))
+        }
+        _ => single(summary, figure),
+    }
+}
+
+/// What a cluster does in the time that a metric measures.
+fn action(metric: Metric) -> Option<&'static str> {
+    Some(match metric {
+        metric::CONVERGENCE => "converges",
+        metric::DETECTION => "detects a crash",
+        metric::CATCH_UP => "catches up",
+        metric::RECOVERY => "restores its membership",
+        metric::JOIN_PROPAGATION => "spreads a join",
+        metric::LEAVE_PROPAGATION => "spreads a leave",
+        metric::ELECTION_LATENCY => "elects a new leader",
+        metric::DECISION => "reaches a decision",
+        metric::BOOT => "forms the cluster",
+        _ => return None,
+    })
+}
+
+fn long_name(summary: &Summary, row: &Row) -> String {
+    let name = if row.strategy() == Some(&row.variant) { gossip(&row.variant) } else { row.variant.clone() };
+    let mut parameters = summary.parameters();
+    parameters.retain(|axis| !is_cluster_size(axis));
+    name + &settings(row, &parameters)
+}
+
+fn gossip(strategy: &str) -> String {
+    format!("{} gossip", if strategy == "full" { "full-state" } else { strategy })
+}
+
+pub(super) fn full_against_delta(summary: &Summary, headline: &Headline) -> Option<String> {
+    let row = summary.rows.iter().find(|row| row.variant == headline.baseline)?;
+    let [subject, baseline] = [&headline.subject, &headline.baseline].map(|name| gossip(name));
+    let ratio = ratio(headline.ratio);
+    Some(format!("{}, {subject} sends {ratio} as much as {baseline}{}", circumstances(row), purpose(summary)))
+}
+
+/// What the traffic of a ratio is for.
+pub(super) const fn purpose(summary: &Summary) -> &'static str {
+    match summary.ratio_metric {
+        RatioMetric::Bandwidth => "",
+        RatioMetric::CatchUpBytes => " to catch up",
+    }
+}
+
+pub(super) fn lead(summary: &Summary, lead: &Change<'_>, traffic: Option<&Change<'_>>) -> String {
+    let noun = summary.ratio_metric.metric().bare_noun();
+    let price = match traffic {
+        Some(traffic) if traffic.is_rise() => format!(", for {} the {noun}", ratio(traffic.factor())),
+        Some(traffic) => format!(", with {} less {noun}", saving(traffic)),
+        None => String::new(),
+    };
+    format!("{}, {}{price}", circumstances(lead.to.row), lead.sentence())
+}
+
+/// How much smaller the lower value is.
+pub(super) fn saving(change: &Change<'_>) -> String {
+    let factor = change.factor();
+    if factor > MAX_FACTOR_AS_PERCENT { ratio(factor) } else { units::percent(1.0 - factor.recip()) }
+}
+
+impl Change<'_> {
+    /// Compares two variants, as in `delta sends 97.9% less than full`.
+    pub fn sentence(&self) -> String {
+        let [other, name] = [self.from, self.to].map(|figure| &figure.row.variant);
+        let factor = ratio(self.factor());
+        match (self.metric(), action(self.metric()), self.is_rise()) {
+            (metric::BANDWIDTH, _, false) => format!("{name} sends {} less than {other}", saving(self)),
+            (metric::BANDWIDTH, _, true) => format!("{name} sends {factor} as much as {other}"),
+            (_, Some(action), false) => format!("{name} {action} {factor} sooner than {other}"),
+            (_, Some(action), true) => format!("{name} {action} {factor} later than {other}"),
+            (metric, None, _) => {
+                format!(
+                    "{name} has a {} of {}, and {other} of {}",
+                    metric.noun(),
+                    amount(&self.to),
+                    amount(&self.from)
+                )
+            }
+        }
+    }
+}
+
+/// Names the rows only if they really differ.
+pub(super) fn range(summary: &Summary, extremes @ [low, high]: &[Figure<'_>; 2]) -> String {
+    let noun = low.metric.noun();
+    let are_comparable =
+        extremes.iter().all(|figure| Figure::comparable(figure.row, figure.metric).is_some());
+    let claim = if Change::between(low.row, high.row, low.metric).is_some() {
+        let [low, high] =
+            [low, high].map(|figure| format!("{} for {}", amount(figure), subject(summary, figure.row)));
+        format!("{noun} ranges from {low} to {high}")
+    } else if are_comparable
+        && low.value.number > 0.0
+        && summary.rows.iter().all(|row| row.metrics.has(low.metric))
+    {
+        format!("{noun} is {}, with no clear winner", span(extremes))
+    } else {
+        format!("{noun} is {}", span(extremes))
+    };
+    if summary.is_sweep() { capitalize(&claim) } else { format!("{}, {claim}", circumstances(low.row)) }
+}

@@ -1,0 +1,45 @@
+//! Whether a row did the work that it was given, so that it may be compared with others.
+
+use crate::{Row, code, metric};
+
+/// A link or CPU that is busier than this has no room to catch up.
+const FULL_UTILIZATION: f64 = 0.9;
+
+/// The ends of the measured phase can account for a smaller shortfall.
+const MIN_DELIVERED_FRACTION: f64 = 0.9;
+
+impl Row {
+    /// Whether it kept up, lost no data and detected every crash.
+    pub fn is_healthy(&self) -> bool {
+        !self.is_overloaded() && !self.metrics.has_lost_data() && self.metrics.count(metric::UNDETECTED) == 0
+    }
+
+    /// Whether it delivered fewer writes than were offered, because it couldn't keep up.
+    pub fn is_overloaded(&self) -> bool {
+        let value = |metric| self.metrics.or_zero(metric);
+        let required = MIN_DELIVERED_FRACTION * value(metric::OFFERED);
+        let is_full = [metric::UPLINK, metric::DOWNLINK, metric::NODE_CPU]
+            .into_iter()
+            .any(|resource| value(resource) > FULL_UTILIZATION);
+
+        // Slow gossip supersedes writes without being overloaded.
+        let wanted = if is_full { required } else { required * (1.0 - value(metric::SUPERSEDED)) };
+        (is_full || value(metric::BACKLOG_GROWS) > 0.0) && value(metric::DELIVERED) < wanted
+    }
+
+    /// Whether its traffic is what its workload costs.
+    pub fn has_representative_traffic(&self) -> bool {
+        !self.repeats_values && !self.has_shifted_traffic() && !self.has_warning(code::DEAD_DATA)
+    }
+
+    /// Whether some of the measured phase's traffic was skipped, or fell into another phase.
+    pub(super) fn has_shifted_traffic(&self) -> bool {
+        [code::SYNC_BEHIND, code::LATE_DELIVERIES, code::WARM_UP_DELIVERIES]
+            .iter()
+            .any(|code| self.has_warning(code))
+    }
+
+    pub(super) fn has_warning(&self, code: &str) -> bool {
+        self.warnings.iter().any(|own| own == code)
+    }
+}
