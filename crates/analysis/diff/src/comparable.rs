@@ -7,7 +7,7 @@ use rumormill_report::{
     layout::{Block, Fact},
 };
 use rumormill_results::{Conditions, Run, Status, is_secret};
-use rumormill_scenario::{KeyDifference, Protocols, differences, explicit_differences};
+use rumormill_scenario::{KeyDifference, Protocols, differences, explicit_differences, key};
 
 use crate::{ComparedPoint, Sides, sides::row_name};
 
@@ -36,6 +36,8 @@ pub struct SettingDifferences {
     /// Differences in the cluster, network, workload or measurement method. Any of these makes the results
     /// incomparable.
     pub experiment_settings: Vec<String>,
+    /// Whether the length of the measured phase is one of those.
+    pub has_other_duration: bool,
     /// Keys that differ only because the two rumormill builds have different defaults.
     pub default_settings: Vec<String>,
     /// The variants that only the old side has, each with its sweep point.
@@ -166,7 +168,10 @@ impl SettingDifferences {
                 true if has_other_protocol && difference.is_node_setting() => continue,
                 true => &mut self.default_settings,
                 false if difference.is_node_setting() => &mut self.node_settings,
-                false => &mut self.experiment_settings,
+                false => {
+                    self.has_other_duration |= difference.path == key::MEASURE.path;
+                    &mut self.experiment_settings
+                }
             };
             lines.push(if is_secret(&difference.path) { difference.path } else { difference.text });
         }

@@ -81,8 +81,6 @@ impl Comparison {
         let is_worse = |finding| {
             self.diff.rows.iter().any(|row| row.finding == finding && row.direction() == Finding::Worse)
         };
-        let has_other_window =
-            self.settings.experiment_settings.iter().any(|line| line.starts_with("phases.measure "));
 
         let worse: BTreeSet<_> = self.diff.regressions().map(|row| row.metric.name()).collect();
         let result = self.conclusion.describe(&self.failures, &Vec::from_iter(worse));
@@ -116,7 +114,7 @@ impl Comparison {
             Conclusion::TooFewRuns => {
                 (result, format!("{repeat}, or set a threshold such as --threshold 'bandwidth <= +10%'"))
             }
-            Conclusion::NotComparable if has_other_window => {
+            Conclusion::NotComparable if self.settings.has_other_duration => {
                 (result, "Measure both sides with the same `rumormill run --duration`".to_owned())
             }
             _ => return (result, String::new()),

@@ -39,6 +39,7 @@ pub struct Answer<'a> {
 
 /// The main statement of an answer.
 #[derive(Debug)]
+#[expect(clippy::large_enum_variant, reason = "a result has only one")]
 pub enum Finding<'a> {
     /// The result is invalid, or was stopped.
     Incomplete,

@@ -26,9 +26,9 @@ fn a_sweep_of_settings_names_the_cheapest_row_that_passes() {
     let text = run(dir, &format!("{sweep} --threshold convergence-p99<1ms"), 1);
     assert!(text.contains("No setting passes"), "{text}");
 
-    // A row that no threshold checks hasn't passed.
+    // Without a threshold on every row, the sweep isn't a search.
     let text = run(dir, &format!("{sweep} --threshold convergence-p99{{variant=full}}<3s"), 1);
-    assert!(text.contains("Cheapest passing setting: full, interval 500 ms"), "{text}");
+    assert!(text.contains("For full with interval 4 s, convergence p99 is"), "{text}");
 
     // The cheapest row of a sweep over conditions is just the easiest one.
     let text = run(dir, "run --rate 1,10 --repetitions 1 --threshold convergence-p99<9s", 0);

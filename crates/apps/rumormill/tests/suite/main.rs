@@ -57,6 +57,7 @@ mod support;
 mod sweep;
 mod sweep_options;
 mod sync;
+mod titles;
 mod traces;
 mod trouble;
 mod untrusted;

@@ -84,7 +84,7 @@ fn the_comparison_in_the_readme_repeats() {
     }
 }
 
-fn directories_with(files: &[&str]) -> Vec<PathBuf> {
+pub(crate) fn directories_with(files: &[&str]) -> Vec<PathBuf> {
     let mut pending = vec![Path::new(REPOSITORY).join("bench-results")];
     let mut found = Vec::new();
     while let Some(directory) = pending.pop() {

@@ -3,10 +3,10 @@
 use std::iter;
 
 use rumormill_results::{
-    Conditions, Network, Row, Summary, SummaryKind,
+    Conditions, Network, Row, Summary,
     format::{bits, bytes, distinct, percent, short_number, time},
     metric,
-    text::list,
+    text::{capitalize, list},
     units,
 };
 use rumormill_scenario::{MAX_REAL_FULL_STATE_NODES, PRESET_AGE, PlannedFault, Setting, key, presets};
@@ -40,7 +40,7 @@ pub(super) fn describe(summary: &Summary) -> Vec<Fact> {
         facts.push(Fact::new("backend", reason));
     }
 
-    if !matches!(summary.kind, SummaryKind::Load(_)) {
+    if !summary.is_load_test() {
         facts.extend(runs(summary).map(|text| Fact::new("runs", text)));
         facts.extend(untimed_outages(&summary.rows).map(|text| Fact::new("crashes", text)));
     } else {
@@ -70,8 +70,7 @@ fn zstd_savings(rows: &[&Row]) -> Option<String> {
 
 /// Whether `cluster.age` matters because whole digests are sent, or the user rather than a preset has set it.
 fn depends_on_age(summary: &Summary) -> bool {
-    let is_built_in =
-        matches!(summary.kind, SummaryKind::Load(_)) || presets().any(|preset| preset == summary.scenario);
+    let is_built_in = summary.is_load_test() || presets().any(|preset| preset == summary.scenario);
     let mut ages = summary.rows.iter().filter_map(|row| row.cluster()?.workload.age_seconds);
     let is_preset_age = is_built_in && ages.all(|age| age == PRESET_AGE.as_secs_f64());
     let mut settings = summary.rows.iter().flat_map(|row| &row.setup).flat_map(|setup| &setup.settings);
@@ -165,7 +164,7 @@ fn omitted_recovery(clusters: &[&Conditions]) -> Option<String> {
 
 /// The nodes, the writes and the network in one line.
 pub(super) fn brief(summary: &Summary) -> String {
-    format!("{} {}.", setting(summary), rumormill_results::text::capitalize(&network(&summary.conditions())))
+    format!("{} {}.", setting(summary), capitalize(&network(&summary.conditions())))
 }
 
 pub(crate) fn cluster_sizes(clusters: &[&Conditions]) -> Option<String> {

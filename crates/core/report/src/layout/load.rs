@@ -121,7 +121,10 @@ pub(super) fn criteria(summary: &Summary) -> String {
 
 /// The title, if the tests have rates that can be taken at face value.
 pub(crate) fn answer(summary: &Summary, nodes: &str) -> Option<String> {
-    let rate = |test: &LoadResult| test.show_sustained().replace('≥', "at least");
+    let rate = |test: &LoadResult| {
+        let bound = if test.sustained > 0.0 && test.is_lower_bound() { "at least " } else { "" };
+        format!("{bound}{}", write_rate(test.sustained))
+    };
     match summary.load_tests() {
         all if all.iter().all(|test| test.sustained == 0.0) => {
             Some(format!("No write rate passes on {nodes} nodes"))

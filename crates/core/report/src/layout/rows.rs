@@ -1,8 +1,6 @@
 //! The table of a comparison or a sweep, with one line per row.
 
-use rumormill_results::{
-    Conditions, Metric, Parameter, Point, Row, Status, Summary, format::distinct, metric, units,
-};
+use rumormill_results::{Conditions, Metric, Point, Row, Status, Summary, format::distinct, metric, units};
 
 use super::{Cell, Priority, Table, Tone, with_warning_markers};
 use crate::{Answer, MAIN_HISTOGRAMS};
@@ -17,7 +15,7 @@ impl Table {
         });
         let mut table = Self::with_labels("", labels);
 
-        let parameters = Parameter::varied_by(rows.iter().map(|(point, ..)| *point));
+        let parameters = summary.parameters();
         for parameter in &parameters {
             let noun = if parameter.is_write_rate() { "writes/s".to_owned() } else { parameter.noun() };
             let values = rows.iter().map(|(point, ..)| parameter.label(&point.value(&parameter.key)));

@@ -1,6 +1,6 @@
 //! A title gives the answer, but never claims more than was measured.
 
-use rumormill_report::{Detail, Layout};
+use rumormill_report::{Detail, Layout, html};
 use rumormill_results::{Problem, Report, Run, metric};
 
 use crate::support::{Synthetic, evaluate, render, report, run, saturated};
@@ -21,9 +21,20 @@ fn a_run_has_a_confident_title_only_if_nothing_went_wrong() {
 
     for (run, expected) in [
         (plain(), answer.clone()),
-        (lossy, format!("{answer}, but ends with 1 undelivered write")),
-        (run("delta", 500.0).unfinished_write(9), format!("{answer} (some figures are lower bounds)")),
-        (plain().problem(saturated()), "Invalid result for delta on 100 nodes (synthetic)".to_owned()),
+        (lossy, "The cluster failed to deliver 1 write".to_owned()),
+        (plain().with(|run| run.metrics.set(metric::LOST_WRITES, 1)), answer.clone()),
+        (
+            plain().with(|run| run.metrics.set(metric::LOST_WRITES, 2)),
+            format!("{answer}. The cluster lost 2 writes when nodes went down"),
+        ),
+        (
+            plain().with(|run| run.metrics.set(metric::FALSE_POSITIVES, 1)),
+            format!("{answer}. The cluster had 1 false positive"),
+        ),
+        (
+            plain().problem(saturated()),
+            "Invalid result (cpu-overload) for delta on 100 nodes (synthetic)".to_owned(),
+        ),
     ] {
         assert_eq!(title(&report(&[run])), expected);
     }
@@ -36,7 +47,7 @@ fn a_winner_must_lead_by_more_than_the_noise_and_lose_nothing() {
         let mine = bandwidths
             .map(|rate| writing("mine", rate).with(|run| run.metrics.set(metric::UNDELIVERED, undelivered)));
         let yours = [499.0, 500.0, 501.0].map(|rate| writing("yours", rate));
-        title(&report(&[mine, yours].concat())).contains("the lowest of 2")
+        title(&report(&[mine, yours].concat())).contains("mine sends 20.0% less than yours")
     };
 
     assert!(has_winner([399.0, 400.0, 401.0], 0));
@@ -66,4 +77,25 @@ fn a_missed_threshold_is_not_blamed_on_lost_data() {
 fn a_huge_name_is_no_reason_to_panic() {
     let runs = [writing(&"x".repeat(70_000), 1.0), writing("delta", 1.0)];
     assert!(render(&report(&runs), Detail::AllMetrics).ends_with("OK\n"));
+}
+
+#[test]
+fn only_a_pass_is_green() {
+    let healthy = [writing("delta", 500.0)];
+    let troubled = healthy.clone().map(|run| run.with(|run| run.metrics.set(metric::FALSE_POSITIVES, 1)));
+    for (report, class) in [
+        (report(&healthy), ""),
+        (report(&troubled), "warn"),
+        (evaluate(&healthy, "convergence < 1s"), "good"),
+    ] {
+        let page = html::report(&report, &Layout::new(&report, Detail::Summary));
+        assert!(page.contains(&format!(r#"class="{class}" id="status""#)), "{page}");
+    }
+}
+
+#[test]
+fn a_trend_that_turns_around_names_its_extremes() {
+    let runs = [(1, 500.0), (2, 100.0), (3, 490.0)]
+        .map(|(fanout, rate)| writing("delta", rate).at(&format!("node.fanout={fanout}")));
+    assert_eq!(title(&report(&runs)), "Bandwidth falls from 500 B/s to 100 B/s as fanout grows from 1 to 2");
 }

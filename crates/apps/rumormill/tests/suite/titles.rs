@@ -1,0 +1,118 @@
+//! `snapshots/titles.txt` lists the titles of many commands, so that a reviewer can read them together.
+
+use std::{fs, path::Path};
+
+use rumormill_report::{Answer, export::markdown};
+use rumormill_results::Summary;
+use rumormill_scenario::presets;
+
+use crate::{
+    saved_results::directories_with,
+    support::{REPOSITORY, assert_snapshot, command, mask_numbers, normalized_stdout, output, summary},
+};
+
+const COMMANDS: [&str; 17] = [
+    "run -n 30 --threshold convergence-p99<2s",
+    "run -n 20 --rate 200 --value-size 1kB --values random --set network.rate=100kbit -d 10s",
+    "compare -n 30 --protocol rumormill,memberlist,foca",
+    "compare -n 20 --threshold bandwidth{variant=full}<100kB/s",
+    "compare -n 30 --sync delta,delta-tree",
+    "run -n 30 --set node.protocol_period=1s,2s,4s",
+    "run -n 20 --sync delta-tree --latency 1ms,20ms,100ms",
+    "compare --set node.compression=none,zstd,dictionary",
+    "compare -n 20 --preset crash --sync delta,delta-tree",
+    "compare -n 20 --preset outage",
+    "compare -n 20 --threshold convergence<1s",
+    "run -n 10,40",
+    "run -n 20 --interval 200ms,1s --fanout 1,2",
+    "run -n 20 --interval 200ms,1s,4s --threshold convergence-p99<8s",
+    "run -n 20 --set network.jitter=0ms,1ms",
+    "run -n 20 --protocol foca --loss 0,5%",
+    "run -n 20 --rate 0 --threshold convergence<1s",
+];
+
+/// Runs a command, and returns its title after checking that the terminal, HTML and Markdown agree on it.
+fn title(dir: &Path, arguments: &str) -> String {
+    let out = tempfile::tempdir().expect("a temporary directory");
+    let printed = command(dir, arguments).arg("--out").arg(out.path()).output().expect("the binary runs");
+    assert!(matches!(printed.status.code(), Some(0 | 1)), "{arguments}: {printed:?}");
+    let read = |name| fs::read_to_string(out.path().join(name)).expect("a report");
+
+    let page = read("report.html");
+    let heading = page.split("h1>").nth(1).expect("a heading");
+    let title: String = heading.split(['<', '>']).step_by(2).collect();
+
+    let terminal = Vec::from_iter(String::from_utf8_lossy(&printed.stdout).split_whitespace()).join(" ");
+    assert!(terminal.contains(&title), "{title} is missing from {terminal}");
+    assert!(read("summary.md").contains(&markdown::escape(&title)), "{title}");
+    title
+}
+
+#[test]
+#[ignore = "slow: simulates many runs"]
+fn titles_match_the_snapshot() {
+    let repository = Path::new(REPOSITORY);
+    let mut titles = Vec::new();
+    let of_presets = presets().map(|name| format!("run -n 40 --preset {name}"));
+    for line in COMMANDS.map(str::to_owned).into_iter().chain(of_presets) {
+        titles.push((title(repository, &format!("{line} --on sim")), line));
+    }
+
+    // Real sockets don't guarantee the same figures.
+    let line = "run -n 30 --on sim,local";
+    titles.push((mask_numbers(&title(repository, line)).trim_end().to_owned(), line.to_owned()));
+    let line = "diff bench-results/compare --across variant=full,delta";
+    titles.push((title(repository, line), line.to_owned()));
+
+    let mut saved = directories_with(&["summary.json"]);
+    saved.sort();
+    for directory in saved {
+        let summary: Summary = serde_json::from_value(summary(&directory)).expect("a summary");
+        let name = directory.strip_prefix(repository).expect("a saved result").display();
+        titles.push((Answer::new(&summary).title(), format!("report {name}")));
+    }
+
+    let entries = titles.iter().map(|(title, line)| format!("$ rumormill {line}\n{title}\n\n"));
+    assert_snapshot("titles", &String::from_iter(entries));
+}
+
+#[test]
+#[ignore = "slow: simulates many runs"]
+fn no_strategy_is_the_fastest_detector() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    for seed in 1..=20 {
+        let line =
+            format!("compare --on sim -n 20 --preset crash --sync delta,delta-tree --seed {seed} -o {seed}");
+        let text = normalized_stdout(&mut command(dir.path(), &line), 0);
+        let page = fs::read_to_string(dir.path().join(format!("{seed}/report.html"))).expect("a report");
+        assert!(!text.contains("sooner") && !page.contains(">fastest<"), "{text}");
+    }
+}
+
+#[test]
+fn a_narrow_table_keeps_the_main_metrics_and_the_errors() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let line = "run --on sim -n 12 --set fault=[{at='1s',kind='pause',nodes=3,for='8s'}] --set phases.crash_round=true \
+                --set node.suspicion_mult=1,12 --threshold false-positives<=0";
+    let text = String::from_utf8(output(dir.path(), line).stdout).expect("UTF-8");
+    let columns = ["bandwidth", "convergence", "detection", "false"];
+    assert!(
+        text.lines().any(|line| line.len() <= 80 && columns.iter().all(|name| line.contains(name))),
+        "{text}"
+    );
+}
+
+#[test]
+fn a_plot_has_the_title_of_its_own_metric() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    normalized_stdout(&mut command(dir.path(), "compare --on sim -n 10 -d 10s -o out"), 0);
+    for (option, expected) in [
+        ("", "as much as delta"),
+        ("--chart convergence", "median convergence"),
+        ("--metric detection", "median detection"),
+    ] {
+        normalized_stdout(&mut command(dir.path(), &format!("report out --plot plot.svg {option}")), 0);
+        let plot = fs::read_to_string(dir.path().join("plot.svg")).expect("a plot");
+        assert!(plot.lines().next().is_some_and(|root| root.contains(expected)), "{plot}");
+    }
+}
