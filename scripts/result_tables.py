@@ -188,13 +188,14 @@ def capacity():
 
 
 def failures(scenario):
+    errors = ("undelivered", "lost-writes")
     rows = [
         [
             f"`{row['variant']}`",
             *(duration(row["metrics"][f"convergence-{name}"]) for name in ("p50", "p99", "max")),
             *(bandwidth(row["metrics"][name]) for name in ("bandwidth-mean", "bandwidth-node-max")),
             f"{significant(row['relative'])}×",
-            *(f"{row['metrics'][name]:.0f}" for name in ("undelivered", "lost-writes")),
+            *(f"{row['metrics'][name]:.0f}" if name in row["metrics"] else "–" for name in errors),
         ]
         for row in summary_rows(f"failures/{scenario}")
     ]

@@ -10,7 +10,7 @@ use std::{
 
 use rumormill_coordinator::{Interrupted, Registry};
 use rumormill_protocol::{Error, RuntimeFailureKind, SubjectKind};
-use rumormill_results::Run;
+use rumormill_results::{Run, metric};
 use rumormill_scenario::{
     BackendKind, Case, FaultKind, Fidelity, MeasuredNodes, ScenarioBuilder, Values, key,
 };
@@ -211,9 +211,17 @@ impl Hunt<'_> {
             base.assign(key::FIDELITY, Fidelity::Message)?;
         }
 
-        if self.invariants.iter().any(|invariant| matches!(invariant, Invariant::Threshold(_))) {
-            // Measure only healthy nodes, because faulty ones can't be expected to meet a threshold.
-            base.assign(key::MEASURED_NODES, MeasuredNodes::Healthy)?;
+        let mut limited = Vec::new();
+        for invariant in &self.invariants {
+            if let Invariant::Threshold(threshold) = invariant {
+                limited.push(threshold.metric());
+            }
+        }
+        if !limited.is_empty() {
+            // Faulty nodes can't be expected to meet a threshold, but only their writes can be lost.
+            if !limited.contains(&metric::LOST_WRITES) {
+                base.default_to(key::MEASURED_NODES, MeasuredNodes::Healthy)?;
+            }
             if !scenario.has_writes() {
                 base.assign(key::WRITES_PER_SECOND, 1.0)?;
             }

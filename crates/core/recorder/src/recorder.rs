@@ -339,8 +339,9 @@ impl<'a> Recorder<'a> {
     fn record_leave(&mut self, node: NodeId, at: Time) {
         self.truth.keys.record_leave(node, at);
         // We don't know how long a library or program keeps a departed node's keys.
-        if self.case.subject().key_expiry.after_leave.is_some() || self.case.subject().is_external_store() {
-            self.truth.writes.record_leave(node, at);
+        let retention = self.case.subject().key_expiry.after_leave;
+        if retention.is_some() || self.case.subject().is_external_store() {
+            self.truth.writes.record_leave(node, at, retention.unwrap_or_default());
             self.truth.bootstrap.forget_writer(node);
             self.collectors.catch_up.expire(at, node);
         }

@@ -34,8 +34,8 @@ fn writes_that_die_with_their_writer_are_lost_and_lower_reliability() {
 
 #[test]
 fn writes_that_nobody_followed_are_not_vouched_for() {
-    let line = "run --trace trace --on sim --set workload.measured_nodes=healthy";
-    let (page, _) = page_and_run(doomed().path(), line, 0);
+    let line = "run --trace trace --on sim --set workload.measured_nodes=healthy --threshold lost-writes<=0";
+    let (page, _) = page_and_run(doomed().path(), line, 1);
     assert!(
         page.contains("all writes of healthy nodes delivered") && !page.contains("no lost writes"),
         "{page}"
@@ -49,6 +49,40 @@ fn lost_writes_fail_only_their_own_thresholds() {
         [("lost-writes<=0", 1), ("reliability>=99%", 1), ("undelivered<=0", 0), ("convergence-max<1m", 0)]
     {
         page_and_run(dir.path(), &format!("run --trace trace --on sim --threshold {threshold}"), code);
+    }
+}
+
+#[test]
+fn hunt_finds_lost_writes_only_on_request() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let hunt = "hunt -n 4 --rate 20 --faults crash";
+    normalized_stdout(&mut command(dir.path(), hunt), 0);
+    let text = normalized_stdout(&mut command(dir.path(), &format!("{hunt} --threshold lost-writes<=0")), 1);
+    assert!(text.contains("lost-writes"), "{text}");
+}
+
+/// Runs eight nodes with a burst of writes from 15 s to 25 s. At the higher rate, the recorder evicts most of them.
+fn with_outages(rate: u32, faults: &str) -> [f64; 2] {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let stages = [(15, 0), (10, rate), (40, 0)]
+        .map(|(seconds, rate)| format!("{{duration='{seconds}s',writes_per_second={rate}}}"));
+    let line = format!(
+        "run --on sim -n 8 --set node.expire_after=1day --set stage=[{}] --set fault=[{faults}]",
+        stages.join(",")
+    );
+    let (_, run) = page_and_run(dir.path(), &line, 0);
+    [metric::LOST_WRITES, metric::UNDELIVERED].map(|count| run.metrics.or_zero(count) / f64::from(10 * rate))
+}
+
+#[test]
+fn a_graceful_leave_excuses_only_the_writes_that_may_have_expired() {
+    let everyone_leaves =
+        "{at='40s',kind='leave',nodes='1-7',for='2s'},{at='42001ms',kind='leave',nodes=[0],for='2s'}";
+    let one_stays_empty = "{at='1s',kind='leave',nodes='0-6',over='7s',for='1s'},\
+        {at='40s',kind='restart',nodes=[7],for='2s'},{at='41s',kind='partition',nodes=[7]}";
+    for rate in [10, 300] {
+        assert_eq!(with_outages(rate, everyone_leaves), [1.0, 0.0], "{rate}");
+        assert_eq!(with_outages(rate, one_stays_empty), [0.0, 1.0], "{rate}");
     }
 }
 

@@ -93,6 +93,10 @@ fn rows_after_the_window_change_nothing() {
     });
     assert_eq!(longer.conditions.nodes, 4);
     assert_eq!(longer.event_hash, plain.event_hash);
+
+    let sweep = "run --on sim --trace trace --set phases.measure=5s,15s";
+    let message = error_message(&output(with_trace(&steady_writes(20)).path(), sweep));
+    assert!(message.contains("can't be swept"), "{message}");
 }
 
 #[test]
@@ -112,6 +116,18 @@ fn a_duration_may_outlast_a_trace_only_by_a_drain() {
     let message = error_message(&output(dir.path(), "run --on sim --trace trace --from 1m -d 5m"));
     assert!(message.contains("only 2m long") && message.contains("lower it to 1m"), "{message}");
     page_and_run(dir.path(), "run --on sim --trace trace --from 1m -d 80s", 0);
+}
+
+#[test]
+fn a_title_says_if_a_late_fault_adds_idle_time_to_a_trace() {
+    let dir = with_trace(&steady_writes(60));
+    for (at, is_idle) in [(10, false), (89, true)] {
+        let line = format!(
+            "run --on sim --trace trace --set fault=[{{at='{at}s',kind='slow',delay='1ms',nodes=1,for='1s'}}]"
+        );
+        let (page, _) = page_and_run(dir.path(), &line, 0);
+        assert_eq!(page.contains("That includes 60 s without writes"), is_idle, "{page}");
+    }
 }
 
 #[test]

@@ -131,7 +131,10 @@ impl ConvergenceCollector {
         let is_lower_bound = end.is_cut_off && !self.is_settled(end.truth);
         let undelivered = outcomes.count(WriteOutcome::Undelivered);
         run.metrics.set(metric::UNDELIVERED, Value { is_lower_bound, ..undelivered.into() });
-        run.metrics.set(metric::LOST_WRITES, outcomes.count(WriteOutcome::Lost));
+        // Only the writes of faulty nodes can be lost, so without those a count of zero would prove nothing.
+        if outcomes.count(WriteOutcome::Unmeasured) == 0 {
+            run.metrics.set(metric::LOST_WRITES, outcomes.count(WriteOutcome::Lost));
+        }
         run.metrics.set(metric::REJECTED_WRITES, outcomes.count(WriteOutcome::Rejected));
         run.metrics.set(metric::UNISSUED_WRITES, outcomes.count(WriteOutcome::Unissued));
         run.details.writes = outcomes;

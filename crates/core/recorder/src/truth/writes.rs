@@ -51,8 +51,8 @@ pub(crate) struct Writes {
     /// The latest open write to each key, by the owner of the key. Shared keys have no owner.
     latest_by_key: BTreeMap<(Option<NodeId>, Key), Dot>,
     forgotten: BTreeMap<NodeId, ForgottenWrites>,
-    /// When each node last left gracefully.
-    left_at: BTreeMap<NodeId, Time>,
+    /// The last graceful leave of each node, if that lets its keys expire.
+    leaves: BTreeMap<NodeId, Leave>,
     /// Writes that count but were rejected, by reason.
     rejections: BTreeMap<RejectReason, u64>,
     /// The outcomes of counted writes whose deliveries aren't followed.
@@ -82,6 +82,16 @@ enum DeliveryModel {
     Store,
     /// Only that write.
     Broadcast,
+}
+
+/// A graceful leave, after which nodes may drop the earlier writes.
+#[derive(Clone, Copy, Debug)]
+struct Leave {
+    at: Time,
+    /// Until then, nodes must keep the writes that they have.
+    expires_at: Time,
+    /// The writer's last write before it left.
+    last_counter: u64,
 }
 
 /// A write that the coordinator has asked a node to issue.
@@ -274,15 +284,19 @@ impl Writes {
         self.pending.retain(|_, request| request.writer != node);
     }
 
-    /// Records a graceful leave under a protocol that expires the keys of departed nodes.
-    pub(crate) fn record_leave(&mut self, node: NodeId, at: Time) {
-        self.left_at.insert(node, at);
+    /// Records a graceful leave under a protocol that may drop the node's keys after `retention`.
+    pub(crate) fn record_leave(&mut self, writer: NodeId, at: Time, retention: Duration) {
+        let open =
+            self.open.range(Dot { writer, counter: 0 }..=Dot { writer, counter: u64::MAX }).next_back();
+        let forgotten = self.forgotten.get(&writer).map(ForgottenWrites::last);
+        let last_counter = open.map(|(dot, _)| dot.counter).max(forgotten).unwrap_or(0);
+        self.leaves.insert(writer, Leave { at, expires_at: at + retention, last_counter });
     }
 
     /// Whether a writer has left since the scheduled time of a write.
     /// Nodes may drop such a write, so later nodes need not get it.
     pub(crate) fn may_expire(&self, writer: NodeId, scheduled_at: Time) -> bool {
-        self.left_at.get(&writer).is_some_and(|&at| scheduled_at <= at)
+        self.leaves.get(&writer).is_some_and(|leave| scheduled_at <= leave.at)
     }
 
     /// The time in which writes count.
@@ -410,12 +424,6 @@ impl Writes {
         let has_survivor = receivers.all().iter().any(|receiver| receivers.is_always_up(receiver.node));
         let mut outcomes = OutcomeCounts::default();
         for (&writer, writes) in &self.forgotten {
-            let stored = writes.count_stored();
-            if self.left_at.contains_key(&writer) {
-                outcomes.add(WriteOutcome::Delivered, stored.by_all + stored.by_some + stored.by_none);
-                continue;
-            }
-
             let if_gone = if receivers.is_always_up(writer) {
                 WriteOutcome::Undelivered
             } else if has_survivor || self.expire_on_restart {
@@ -424,6 +432,19 @@ impl Writes {
             } else {
                 WriteOutcome::Lost
             };
+
+            let leave = self.leaves.get(&writer);
+            if let Some(leave) = leave {
+                let mut starts = receivers.generations(writer).map(|generation| generation.up.start);
+                let is_back_in_time = starts.any(|at| (leave.at..leave.expires_at).contains(&at));
+                let expiring = writes.count_stored(0..=leave.last_counter);
+                outcomes.add(WriteOutcome::Delivered, expiring.by_all + expiring.by_some);
+                outcomes
+                    .add(if is_back_in_time { if_gone } else { WriteOutcome::Delivered }, expiring.by_none);
+            }
+
+            let stored =
+                writes.count_stored(leave.map_or(0, |leave| leave.last_counter.saturating_add(1))..=u64::MAX);
             outcomes.add(WriteOutcome::Delivered, stored.by_all);
             outcomes.add(WriteOutcome::Undelivered, stored.by_some);
             outcomes.add(if_gone, stored.by_none);

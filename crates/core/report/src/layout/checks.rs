@@ -26,12 +26,13 @@ pub(super) fn checks(summary: &Summary) -> Vec<Notice> {
         // Checksums vouch for each delivery, but don't show which keys a library's nodes end up with.
         passed.push(if is_zero(metric::LOST_KEYS) { "replicas equal" } else { "checksums match" }.to_owned());
     }
-    let has_all_writes = is_zero(metric::UNDELIVERED) && is_zero(metric::LOST_WRITES);
-    if is_intact && has_all_writes && total(&rows, metric::WRITES) > 0 {
+    if is_intact && is_zero(metric::UNDELIVERED) && total(&rows, metric::WRITES) > 0 {
         let is_partial = rows.iter().any(|row| row.samples.unmeasured_writes > 0);
-        passed.push(
-            if is_partial { "all writes of healthy nodes delivered" } else { "no lost writes" }.to_owned(),
-        );
+        if is_partial && total(&rows, metric::LOST_WRITES) == 0 {
+            passed.push("all writes of healthy nodes delivered".to_owned());
+        } else if is_zero(metric::LOST_WRITES) {
+            passed.push("no lost writes".to_owned());
+        }
     }
     if is_zero(metric::FALSE_POSITIVES) {
         passed.push(format!("no false positives{observed}"));

@@ -7,7 +7,7 @@ use rumormill_protocol::{Error, parse_duration};
 
 use super::{FROM_KEY, KEY, Trace, TraceWindow};
 use crate::{
-    Scenario, ScenarioBuilder,
+    Scenario, ScenarioBuilder, window,
     workload::{
         rate, sizes,
         values::{self, other_file_error},
@@ -98,6 +98,15 @@ impl ScenarioBuilder {
             if let Some(key) = SUPPLIED_KEYS.into_iter().find(|key| self.get(key).is_some()).or(file) {
                 let problem = "is set, but the trace supplies the state and all writes".to_owned();
                 return Err(Error::conflict(key, problem, "remove it, or the option that sets it"));
+            }
+            // The trace is cut once, so the rows of a longer point would add nodes to the shorter ones.
+            if self.values_of(window::KEY).len() > 1 {
+                let hint = "run a separate command for each duration";
+                return Err(Error::conflict(
+                    window::KEY,
+                    "can't be swept with a trace that has writes",
+                    hint,
+                ));
             }
             scenario.adopt_workload(&mut trace, self.get("phases.warm_up").is_some())?;
         }

@@ -44,18 +44,20 @@ impl ForgottenWrites {
         self.versions = Some(lowest.min(version)..=highest.max(version));
     }
 
-    /// Groups the inspected writes by who had them at the end. If the run was cut off before the inspection, their
-    /// deliveries are taken at face value.
-    pub(super) fn count_stored(&self) -> StoredWrites {
-        let versions = self.versions.clone().unwrap_or(u64::MAX..=u64::MAX);
-        let by_all = self.count_at_most(*versions.start());
-        let by_any = self.count_at_most(*versions.end());
-        StoredWrites { by_all, by_some: by_any - by_all, by_none: self.count_at_most(u64::MAX) - by_any }
+    /// Groups the inspected writes among `counters` by who had them at the end. If the run was cut off before the
+    /// inspection, their deliveries are taken at face value.
+    pub(super) fn count_stored(&self, counters: RangeInclusive<u64>) -> StoredWrites {
+        let (first, last) = counters.into_inner();
+        let (lowest, highest) = self.versions.clone().unwrap_or(last..=last).into_inner();
+        let [by_all, by_any, total] = [lowest, highest, last].map(|end| self.count(first..=end.min(last)));
+        StoredWrites { by_all, by_some: by_any - by_all, by_none: total - by_any }
     }
 
-    /// The number of inspected writes up to this counter.
-    fn count_at_most(&self, counter: u64) -> u64 {
-        let begun = self.inspected_counters.iter().filter(|range| *range.start() <= counter);
-        begun.map(|range| counter.min(*range.end()) - range.start() + 1).sum()
+    /// The number of inspected writes among `counters`.
+    fn count(&self, counters: RangeInclusive<u64>) -> u64 {
+        let overlaps = self.inspected_counters.iter().filter_map(|range| {
+            range.end().min(counters.end()).checked_sub(*range.start().max(counters.start()))
+        });
+        overlaps.map(|distance| distance + 1).sum()
     }
 }

@@ -3,7 +3,7 @@
 use rumormill_protocol::Time;
 use rumormill_results::WriteOutcome;
 
-use super::WriteCoverage;
+use super::{DeliveryModel, WriteCoverage};
 use crate::truth::{GroundTruth, Receiver};
 
 impl WriteCoverage<'_> {
@@ -46,10 +46,16 @@ impl WriteCoverage<'_> {
             receiver.up.end > held_until && received_at.is_some_and(|at| at < held_until)
         });
         if self.has_spread() {
-            self.is_retained() && !was_handed_over
+            self.is_retained_at(held_until) && !was_handed_over
         } else {
             !(was_handed_over && self.was_replaced_by(held_until))
         }
+    }
+
+    /// Whether nodes are meant to keep the write until this time.
+    fn is_retained_at(&self, at: Time) -> bool {
+        let leave = self.writes.leaves.get(&self.dot.writer).filter(|_| self.may_expire());
+        self.writes.model != DeliveryModel::Broadcast && leave.is_none_or(|leave| at < leave.expires_at)
     }
 
     fn is_writer_up(&self) -> bool {

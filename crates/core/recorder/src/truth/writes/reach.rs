@@ -153,7 +153,7 @@ impl WriteCoverage<'_> {
     }
 
     /// Whether nodes that start later must get the write too.
-    pub(super) fn is_retained(&self) -> bool {
+    fn is_retained(&self) -> bool {
         self.writes.model != DeliveryModel::Broadcast && !self.may_expire()
     }
 
