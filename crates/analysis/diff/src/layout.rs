@@ -4,7 +4,7 @@ use std::{cmp::Reverse, collections::BTreeSet};
 
 use rumormill_report::{
     Detail, Layout, Table,
-    answer::{Answer, Change, compared_metrics},
+    answer::{Change, Figure, compared_metrics},
     export::markdown,
     layout::{Block, Cell, Fact, Interval, Tone, with_warning_markers},
 };
@@ -50,12 +50,8 @@ impl Comparison {
     }
 
     fn layout_of(&self, report: &Report, is_shown: fn(&ComparedMetric) -> bool) -> Layout {
-        let (title, remark) = self.outcome(&report.summary);
-        let mut layout = Layout { title, remark, blocks: Vec::new(), ..Layout::new(report, Detail::Summary) };
-        if self.conclusion != Conclusion::Regression {
-            let troubles = Answer::new(&report.summary).trouble_sentences();
-            layout.title = [vec![layout.title], troubles].concat().join(". ");
-        }
+        let (_, remark) = self.outcome(&report.summary);
+        let mut layout = Layout { remark, blocks: Vec::new(), ..Layout::new(report, Detail::Summary) };
         // The table has each side's errors, whereas these lines would add them up.
         layout.checks.retain(|check| check.tone != Tone::Bad);
 
@@ -73,7 +69,7 @@ impl Comparison {
     }
 
     /// The conclusion, and what to do if it is uncertain.
-    fn outcome(&self, summary: &Summary) -> (String, String) {
+    pub(crate) fn outcome(&self, summary: &Summary) -> (String, String) {
         let [old, new] = self.diff.repetitions;
         let repetitions = if old.min(new) < MIN_RUNS { MIN_RUNS } else { 2 * old.min(new) };
         let repeat = format!("Measure both sides with `rumormill run --repetitions {repetitions}`");
@@ -105,10 +101,14 @@ impl Comparison {
                 return (gain.map_or(result, |(_, text)| format!("No regression: {text}")), String::new());
             }
             Conclusion::NotEvaluated => {
-                let change = self.largest_change(summary).map(|(_, text)| text);
                 let Sides { old, new } = self.side_names();
-                let title =
-                    change.unwrap_or_else(|| format!("Neither {old} nor {new} is clearly cheaper or faster"));
+                let title = match self.largest_change(summary) {
+                    Some((_, text)) => text,
+                    None if self.is_tie(summary) => {
+                        format!("Neither {old} nor {new} is clearly cheaper or faster")
+                    }
+                    None => format!("Comparison of {old} and {new}"),
+                };
                 (title, "To make this comparison pass or fail, add --threshold or --only".to_owned())
             }
             Conclusion::TooFewRuns => {
@@ -133,27 +133,43 @@ impl Comparison {
         let metrics = compared_metrics(summary);
         let changes = |old, new| metrics.iter().filter_map(move |&metric| Change::between(old, new, metric));
 
-        let mut largest = Vec::new();
-        for point in &self.sides.new {
-            for variant in point.variant_names() {
-                if let [old, new] = self.summary_rows(summary, &point.name, variant)[..] {
-                    largest.extend(Change::largest(changes(old, new)).map(|change| (change, &point.name)));
-                }
-            }
-        }
-        let (change, place) =
-            largest.into_iter().max_by(|left, right| left.0.factor().total_cmp(&right.0.factor()))?;
+        let pairs = self.pairs(summary).into_iter();
+        let largest =
+            pairs.filter_map(|(place, [old, new])| Some((Change::largest(changes(old, new))?, place)));
+        let (change, place) = largest.max_by(|left, right| left.0.factor().total_cmp(&right.0.factor()))?;
 
-        let mut text = change.sentence();
         let opposites =
             changes(change.from.row, change.to.row).filter(|other| other.is_rise() != change.is_rise());
-        if let Some(opposite) = Change::largest(opposites) {
-            text += &format!(", but {}", opposite.sentence());
-        }
+        let mut text = change.sentence(Change::largest(opposites).as_ref());
         if self.sides.new.len() > 1 {
             text += &format!(" (at {place})");
         }
         Some((change, text))
+    }
+
+    /// Whether the sides differ only by noise in everything that rows are compared by.
+    fn is_tie(&self, summary: &Summary) -> bool {
+        let metrics = compared_metrics(summary);
+        self.pairs(summary).iter().all(|(_, [old, new])| {
+            metrics.iter().all(|&metric| {
+                Figure::of(old, metric)
+                    .zip(Figure::of(new, metric))
+                    .is_some_and(|(old, new)| old.is_tied_with(&new))
+            })
+        })
+    }
+
+    /// The old and the new row of each variant, with the name of their point.
+    fn pairs<'a>(&self, summary: &'a Summary) -> Vec<(&str, [&'a Row; 2])> {
+        let mut pairs = Vec::new();
+        for point in &self.sides.new {
+            for variant in point.variant_names() {
+                if let [old, new] = self.summary_rows(summary, &point.name, variant)[..] {
+                    pairs.push((point.name.as_str(), [old, new]));
+                }
+            }
+        }
+        pairs
     }
 
     /// The size of the regression, if nothing else failed.

@@ -58,6 +58,8 @@ impl Comparison {
                 }
             }
         }
+
+        summary.conclusion = Some(self.outcome(summary).0);
         report
     }
 }

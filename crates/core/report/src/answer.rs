@@ -5,24 +5,26 @@
 //! ```
 //!
 //! An [`Answer`] holds rows, metrics and values. [`Answer::new`] lists the rules that choose one, `figure` decides
-//! what is beyond the noise, `view` what to show, and `wording` has the sentences.
+//! what is beyond the noise, `supplement` what to add, `view` what to show, and `wording` has the sentences.
 
 mod comparison;
 mod event;
 mod figure;
+mod supplement;
 mod sweep;
 mod trouble;
 mod view;
 mod wording;
 
 use rumormill_results::{
-    Check, Headline, Metric, MetricGroup, Parameter, Row, Status, Summary, SummaryKind, ThresholdResult,
-    format::distinct, metric,
+    Check, Headline, Metric, MetricGroup, Parameter, Row, Status, Summary, SummaryKind, Threshold,
+    ThresholdResult, format::distinct, metric,
 };
 
 pub(crate) use self::{figure::is_clear_winner, sweep::series, view::View};
 pub use self::{
     figure::{Change, Figure},
+    supplement::Supplement,
     wording::description,
 };
 use trouble::Trouble;
@@ -33,6 +35,8 @@ pub struct Answer<'a> {
     pub(crate) summary: &'a Summary,
     /// What the title leads with.
     pub finding: Finding<'a>,
+    /// What the finding alone would seem to deny or forget.
+    pub supplement: Option<Supplement<'a>>,
     /// The worst come first.
     troubles: Vec<Trouble<'a>>,
 }
@@ -43,20 +47,22 @@ pub struct Answer<'a> {
 pub enum Finding<'a> {
     /// The result is invalid, or was stopped.
     Incomplete,
+    /// What `diff` concluded from the runs, which its summary doesn't have.
+    Conclusion(&'a str),
     /// The rates that a load test sustained.
     SustainedRates,
     /// The settings that pass for the least bandwidth.
     BestSetting {
         /// The bandwidth of the cheapest row that passes.
         best: Figure<'a>,
-        /// The next cheapest, if it is within the noise.
-        rival: Option<&'a Row>,
+        /// The others that pass and are within its noise, starting with the cheapest.
+        rivals: Vec<&'a Row>,
     },
     /// No healthy row of a search for settings passes.
     NoSetting,
     /// The first failed check of the first failed threshold.
     FailedThreshold(&'a ThresholdResult, &'a Check),
-    /// No row is healthy, so the troubles are the answer.
+    /// Too few rows are healthy to say anything else, so the troubles are the answer.
     Unhealthy,
     /// The rows of `full` at the ends of a numeric parameter, which have its ratio to `delta`.
     RatioTrend(Parameter, [&'a Row; 2]),
@@ -101,42 +107,76 @@ impl<'a> Answer<'a> {
     /// Applies the first rule that fits.
     pub fn new(summary: &'a Summary) -> Self {
         let finding = match summary.kind {
+            SummaryKind::Diff => summary.conclusion.as_deref().map(Finding::Conclusion),
             _ if !summary.status.is_valid() => Some(Finding::Incomplete),
             SummaryKind::Load(_) => missed_rate(summary).or(Some(Finding::SustainedRates)),
-            SummaryKind::Diff => failed_threshold(&summary.thresholds),
             SummaryKind::Runs => best_setting(summary)
                 .or_else(|| failed_threshold(&summary.thresholds))
                 .or_else(|| unhealthy(summary))
                 .or_else(|| sweep::find(summary, None))
                 .or_else(|| comparison::find(summary))
+                .or_else(|| broken_sweep(summary))
                 .or_else(|| single(summary)),
         };
-        Self::with_finding(summary, finding)
+
+        let answer = Self::with_finding(summary, finding);
+        Self { supplement: supplement::find(summary, &answer.finding), ..answer }
     }
 
-    /// The answer for a chart of one metric.
-    pub fn about(summary: &'a Summary, metric: Metric) -> Self {
+    /// The answer for a chart of these metrics, which is about the first that has something to show.
+    pub fn about(summary: &'a Summary, metrics: &[Metric]) -> Self {
         let usual = Self::new(summary);
-        if !summary.status.is_valid() || usual.named_metrics().first() == Some(&metric) {
+        let Some(&first) = metrics.first() else { return usual };
+        if !summary.status.is_valid()
+            || usual.named_metrics().first().is_some_and(|own| metrics.contains(own))
+        {
             return usual;
         }
 
+        let mut effects = metrics.iter().filter_map(|&metric| sweep::find(summary, Some(metric)));
         let finding = match &summary.rows[..] {
-            [row] => Figure::of(row, metric).map(Finding::Single),
-            rows => sweep::find(summary, Some(metric))
-                .or_else(|| Figure::extremes(rows, metric).map(Finding::Range)),
+            [row] => Figure::of(row, first).map(Finding::Single),
+            rows => effects
+                .find(|finding| !matches!(finding, Finding::NoEffect { .. }))
+                .or_else(|| sweep::find(summary, Some(first)))
+                .or_else(|| Figure::extremes(rows, first).map(Finding::Range)),
         };
         Self::with_finding(summary, finding)
     }
 
     fn with_finding(summary: &'a Summary, finding: Option<Finding<'a>>) -> Self {
         let finding = finding.unwrap_or(Finding::Description);
-        Self { summary, troubles: trouble::find(summary, &finding), finding }
+        Self { summary, troubles: trouble::find(summary, &finding), finding, supplement: None }
     }
 
     /// Whether the title reports that something went wrong.
     pub const fn has_trouble(&self) -> bool {
         !self.troubles.is_empty()
+    }
+}
+
+impl Finding<'_> {
+    /// The metrics that it is about.
+    fn metrics(&self, summary: &Summary) -> Vec<Metric> {
+        match self {
+            Self::BestSetting { best: figure, .. }
+            | Self::NoEffect { extremes: [figure, _], .. }
+            | Self::Range([figure, _])
+            | Self::Event(figure)
+            | Self::Single(figure) => vec![figure.metric],
+            Self::Effect { change: first, opposite: second, .. }
+            | Self::Lead { lead: first, traffic: second } => {
+                [first].into_iter().chain(second).map(Change::metric).collect()
+            }
+            Self::FailedThreshold(result, _) => Vec::from_iter(result.parsed().map(Threshold::metric)),
+            Self::Ratio(_) | Self::RatioTrend(..) => vec![summary.ratio_metric.metric()],
+            Self::Incomplete
+            | Self::Conclusion(_)
+            | Self::SustainedRates
+            | Self::NoSetting
+            | Self::Unhealthy
+            | Self::Description => Vec::new(),
+        }
     }
 }
 
@@ -153,13 +193,18 @@ fn missed_rate(summary: &Summary) -> Option<Finding<'_>> {
 fn best_setting(summary: &Summary) -> Option<Finding<'_>> {
     summary.cheapest_passing.as_ref()?;
     let passing = summary.rows.iter().filter(|row| row.status == Status::Pass && row.is_healthy());
-    let (cheapest, others): (Vec<_>, Vec<_>) = passing.partition(|row| summary.is_cheapest(row));
-    let Some(row) = cheapest.first() else { return Some(Finding::NoSetting) };
+    let (cheapest, mut rivals): (Vec<_>, Vec<_>) = passing.partition(|row| summary.is_cheapest(row));
+    let Some(row) = cheapest.first() else {
+        // If every row passes, their health is all that is wrong.
+        return (summary.status != Status::Pass).then_some(Finding::NoSetting);
+    };
 
-    let next = Figure::extremes(others, metric::BANDWIDTH).map(|[lowest, _]| lowest);
     let best = Figure::of(row, metric::BANDWIDTH)?;
-    let rival = next.filter(|next| !best.is_clearly_below(next)).map(|next| next.row);
-    Some(Finding::BestSetting { best, rival })
+    rivals.retain(|row| Figure::of(row, best.metric).is_some_and(|rival| !best.is_clearly_below(&rival)));
+    rivals.sort_by(|left, right| {
+        left.metrics.or_zero(best.metric).total_cmp(&right.metrics.or_zero(best.metric))
+    });
+    Some(Finding::BestSetting { best, rivals })
 }
 
 fn failed_threshold<'a>(results: impl IntoIterator<Item = &'a ThresholdResult>) -> Option<Finding<'a>> {
@@ -169,6 +214,12 @@ fn failed_threshold<'a>(results: impl IntoIterator<Item = &'a ThresholdResult>) 
 
 fn unhealthy(summary: &Summary) -> Option<Finding<'_>> {
     (!summary.checked_rows().is_empty() && healthy_rows(summary).is_empty()).then_some(Finding::Unhealthy)
+}
+
+/// A sweep whose only clear effect is that some rows aren't healthy.
+fn broken_sweep(summary: &Summary) -> Option<Finding<'_>> {
+    let is_broken = summary.is_sweep() && summary.checked_rows().iter().any(|row| !row.is_healthy());
+    is_broken.then_some(Finding::Unhealthy)
 }
 
 /// The event or the cost of the only healthy row.
@@ -184,8 +235,12 @@ fn healthy_rows(summary: &Summary) -> Vec<&Row> {
 
 /// The metrics by which rows are compared, starting with the traffic.
 pub fn compared_metrics(summary: &Summary) -> Vec<Metric> {
-    let mut metrics = vec![summary.ratio_metric.metric()];
-    metrics.extend(event::metric(summary));
-    metrics.extend([metric::CONVERGENCE, metric::DETECTION]);
-    distinct(metrics.into_iter().filter(|&metric| summary.has(metric)))
+    let traffic = Some(summary.ratio_metric.metric()).filter(|&metric| summary.has(metric));
+    traffic.into_iter().chain(compared_latencies(summary)).collect()
+}
+
+/// Starts with the event's.
+fn compared_latencies(summary: &Summary) -> Vec<Metric> {
+    let all = event::metric(summary).into_iter().chain([metric::CONVERGENCE, metric::DETECTION]);
+    distinct(all.filter(|&metric| summary.has(metric)))
 }

@@ -39,6 +39,16 @@ pub fn time(seconds: f64) -> String {
     Unit::Seconds.show_short(seconds)
 }
 
+/// Like [`time`], but in hours or days if it is that long.
+pub fn age(seconds: f64) -> String {
+    match seconds / 3_600.0 {
+        ..1.0 => time(seconds),
+        24.0 => "1 day".to_owned(),
+        hours @ ..48.0 => format!("{} h", short_number(hours)),
+        hours => format!("{} days", short_number(hours / 24.0)),
+    }
+}
+
 /// A fraction as a percentage.
 pub fn percent(fraction: f64) -> String {
     // The longest percentile axis ends at 99.9999%, which needs at least four decimals.

@@ -47,6 +47,9 @@ pub struct Summary {
     pub ratio_metric: RatioMetric,
     /// The main ratio, if the result has a single point and both rows are fit for comparison.
     pub headline: Option<Headline>,
+    /// What a `diff` concluded, which depends on runs that are saved elsewhere.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub conclusion: Option<String>,
     /// The outcome of each threshold.
     pub thresholds: Vec<ThresholdResult>,
     /// Present if this is a sweep of `node.*` keys, and every row has a threshold.

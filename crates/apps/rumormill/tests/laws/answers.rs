@@ -1,7 +1,7 @@
 //! An answer quotes the figures of the rows that it names, and never ranks rows that are within the noise.
 
 use proptest::{prelude::*, test_runner::TestCaseResult};
-use rumormill_report::answer::{Answer, Change, Figure, Finding};
+use rumormill_report::answer::{Answer, Change, Figure, Finding, Supplement};
 use rumormill_results::{MetricGroup, Summary, Unit, metric, units};
 
 use crate::{
@@ -42,6 +42,15 @@ fn an_answer_quotes_its_rows_and_ranks_only_beyond_the_noise() {
             let has_lost_data = summary.rows.iter().any(|row| row.metrics.has_lost_data());
             prop_assert!(answer.has_trouble() || !has_lost_data, "{title}");
         }
+        match &answer.supplement {
+            Some(Supplement::Lead(change, _) | Supplement::Trend(_, change) | Supplement::Tail(change)) => {
+                is_beyond_the_noise(change)?;
+            }
+            Some(Supplement::Winners { figures, .. }) => {
+                figures.iter().try_for_each(|figure| is_the_lowest(&summary, figure))?;
+            }
+            _ => {}
+        }
         is_faithful(&answer.finding, &title)
     });
 }
@@ -57,6 +66,7 @@ fn is_faithful(finding: &Finding<'_>, title: &str) -> TestCaseResult {
             quotes_figure(figure)
         }
         Finding::Range(extremes) => extremes.iter().try_for_each(quotes_figure),
+        Finding::Ratio(headline) if (1.0 / 1.05..=1.05).contains(&headline.ratio) => quotes("about as much"),
         Finding::Ratio(headline) => quotes(&units::significant(headline.ratio)),
         Finding::RatioTrend(_, ends) => {
             ends.iter().try_for_each(|row| quotes(&units::significant(row.relative.expect("a ratio"))))
@@ -78,8 +88,19 @@ fn is_faithful(finding: &Finding<'_>, title: &str) -> TestCaseResult {
                 .or_else(|_| [&lead.from, &lead.to].into_iter().try_for_each(quotes_figure))?;
             [lead].into_iter().chain(traffic).try_for_each(is_beyond_the_noise)
         }
+        Finding::NoEffect { extremes: [low, high], .. } if low.value.stddev.is_none() => {
+            prop_assert!(low.metric.is_latency() || number(high) <= 1.25 * number(low), "{title}");
+            Ok(())
+        }
         _ => Ok(()),
     }
+}
+
+fn is_the_lowest(summary: &Summary, winner: &Figure<'_>) -> TestCaseResult {
+    for rival in summary.rows.iter().filter(|row| row.point == winner.row.point && *row != winner.row) {
+        prop_assert!(rival.metrics.or_zero(winner.metric) > 1.05 * number(winner), "{}", rival.name());
+    }
+    Ok(())
 }
 
 /// Reads the row, rather than trusting the figure's copy.

@@ -67,7 +67,7 @@ fn with_outages(rate: u32, faults: &str) -> [f64; 2] {
     let stages = [(15, 0), (10, rate), (40, 0)]
         .map(|(seconds, rate)| format!("{{duration='{seconds}s',writes_per_second={rate}}}"));
     let line = format!(
-        "run --on sim -n 8 --set node.expire_after=1day --set stage=[{}] --set fault=[{faults}]",
+        "run --on sim -n 8 --set phases.cool_down=5s --set node.expire_after=1day --set stage=[{}] --set fault=[{faults}]",
         stages.join(",")
     );
     let (_, run) = page_and_run(dir.path(), &line, 0);
@@ -79,7 +79,7 @@ fn a_graceful_leave_excuses_only_the_writes_that_may_have_expired() {
     let everyone_leaves =
         "{at='40s',kind='leave',nodes='1-7',for='2s'},{at='42001ms',kind='leave',nodes=[0],for='2s'}";
     let one_stays_empty = "{at='1s',kind='leave',nodes='0-6',over='7s',for='1s'},\
-        {at='40s',kind='restart',nodes=[7],for='2s'},{at='41s',kind='partition',nodes=[7]}";
+        {at='40s',kind='restart',nodes=[7],for='2s'},{at='41s',kind='partition',nodes=[7],for='1h'}";
     for rate in [10, 300] {
         assert_eq!(with_outages(rate, everyone_leaves), [1.0, 0.0], "{rate}");
         assert_eq!(with_outages(rate, one_stays_empty), [0.0, 1.0], "{rate}");

@@ -320,7 +320,11 @@ fn two_settings_of_one_result_are_compared() {
     let directory = tempfile::tempdir().expect("a temporary directory");
     let dir = directory.path();
     let matrix = r#"--set matrix.node.fanout=[2,3] --set matrix.node.compression=["zstd","none"]"#;
-    run(dir, &format!("--seed 1 --set node.sync=digest --values json --rate 1 {matrix}"), "sweep");
+    run(
+        dir,
+        &format!("--seed 1 --set node.sync=digest --set workload.values=json --rate 1 {matrix}"),
+        "sweep",
+    );
 
     for (values, sign) in [("node.compression=zstd,none", 1.0), ("compression=none,zstd", -1.0)] {
         let found = diff_json(dir, &format!("sweep --across {values}"), 0);

@@ -123,9 +123,9 @@ fn a_title_says_if_a_late_fault_adds_idle_time_to_a_trace() {
     let dir = with_trace(&steady_writes(60));
     for (at, is_idle) in [(10, false), (89, true)] {
         let line = format!(
-            "run --on sim --trace trace --set fault=[{{at='{at}s',kind='slow',delay='1ms',nodes=1,for='1s'}}]"
+            "compare --on sim --trace trace --sync full,delta --set fault=[{{at='{at}s',kind='slow',delay='1ms',nodes=1,for='1s'}}]"
         );
-        let (page, _) = page_and_run(dir.path(), &line, 0);
+        let page = normalized_stdout(&mut command(dir.path(), &line), 0);
         assert_eq!(page.contains("That includes 60 s without writes"), is_idle, "{page}");
     }
 }

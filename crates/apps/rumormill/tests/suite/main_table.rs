@@ -29,11 +29,14 @@ fn cell<'a>(text: &'a str, label: &str) -> &'a str {
 fn table_shows_the_metrics_relevant_to_each_scenario() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     for (options, labels) in [
-        ("--preset join --nodes 20", &["all nodes joined"][..]),
-        ("--preset churn --nodes 20 --seconds 20", &["join known", "joiner knows", "leave known"]),
-        ("--preset join-storm --nodes 20", &["join known"]),
-        ("--preset leader --nodes 20", &["election latency", "time without a leader"]),
-        ("--preset crash --nodes 20 --set fault.kind=leave", &["leave known"]),
+        ("--preset join --nodes 20", &["boot time"][..]),
+        (
+            "--preset churn --nodes 20 --seconds 20",
+            &["median join propagation", "median member discovery", "median leave propagation"],
+        ),
+        ("--preset join-storm --nodes 20", &["median join propagation"]),
+        ("--preset leader --nodes 20", &["median election latency", "time without a leader"]),
+        ("--preset crash --nodes 20 --set fault.kind=leave", &["median leave propagation"]),
     ] {
         let (text, _) = run(dir.path(), options);
         for label in labels {
@@ -123,7 +126,7 @@ fn a_lower_bound_is_never_shown_as_an_event_that_happened() {
         fault = [{ at = "5s", kind = "crash", nodes = 3 }]
     "#;
     let text = simulate(dir.path(), crash, "");
-    assert!(text.contains("decision p50 > "), "{text}");
+    assert!(text.contains("decision latency > "), "{text}");
 }
 
 #[test]

@@ -11,7 +11,7 @@ use crate::{
     support::{REPOSITORY, assert_snapshot, command, mask_numbers, normalized_stdout, output, summary},
 };
 
-const COMMANDS: [&str; 17] = [
+const COMMANDS: [&str; 33] = [
     "run -n 30 --threshold convergence-p99<2s",
     "run -n 20 --rate 200 --value-size 1kB --values random --set network.rate=100kbit -d 10s",
     "compare -n 30 --protocol rumormill,memberlist,foca",
@@ -29,6 +29,22 @@ const COMMANDS: [&str; 17] = [
     "run -n 20 --set network.jitter=0ms,1ms",
     "run -n 20 --protocol foca --loss 0,5%",
     "run -n 20 --rate 0 --threshold convergence<1s",
+    "run -n 20 --threshold convergence-p99<10s",
+    "run -n 20 --loss 0,15% --threshold false-positives<=0",
+    "run -n 20 --sync delta-tree --loss 0,10%",
+    "run -n 20 --loss 0,60%",
+    "run -n 20 --sync full --rate 0 --set cluster.keys_per_node=0,100",
+    "run -n 30 --topology three-zones --set node.zone_aware=false,true",
+    "run -n 20 --protocol foca --set node.suspicion_mult=2,4 --threshold detection<1s",
+    "run -n 20 --set node.protocol_period=1s,2s,4s,8s --threshold convergence<10s",
+    "run examples/spike.toml",
+    "compare -n 20 --latency 1ms,200ms",
+    "compare -n 20 --sync delta,delta-push --rate 1,20,200",
+    "compare -n 30 --sync digest,merkle,iblt",
+    "compare -n 20 --preset new-node --sync full,delta",
+    "compare -n 20 --preset crash --protocol rumormill,memberlist,foca",
+    "compare -n 10,40 --protocol memberlist,cassandra",
+    "load -n 5 --set network.rate=100kbit,400kbit",
 ];
 
 /// Runs a command, and returns its title after checking that the terminal, HTML and Markdown agree on it.
@@ -86,6 +102,37 @@ fn no_strategy_is_the_fastest_detector() {
         let text = normalized_stdout(&mut command(dir.path(), &line), 0);
         let page = fs::read_to_string(dir.path().join(format!("{seed}/report.html"))).expect("a report");
         assert!(!text.contains("sooner") && !page.contains(">fastest<"), "{text}");
+    }
+}
+
+#[test]
+#[ignore = "slow: simulates many runs"]
+fn one_heal_does_not_rank_strategies_that_share_a_schedule() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    for seed in 1..=10 {
+        let line =
+            format!("compare --on sim -n 20 --preset partition --sync delta,digest --seed {seed} -o {seed}");
+        let text = normalized_stdout(&mut command(dir.path(), &line), 0);
+        assert!(!text.contains("sooner"), "{text}");
+    }
+}
+
+#[test]
+fn a_diff_claims_a_tie_only_if_it_is_one_and_keeps_its_title() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let stdout = |line: &str| normalized_stdout(&mut command(dir.path(), line), 0);
+    stdout(
+        "compare --on sim -n 10 --rate 0 --protocol rumormill,memberlist --set network.jitter=0ms,1us \
+         --set phases.crash_round=false -o both",
+    );
+
+    // memberlist has no state, so it is neither cheaper nor tied.
+    let text = stdout("diff both --across variant=delta,memberlist");
+    assert!(text.contains("Comparison of delta and memberlist."), "{text}");
+
+    for line in ["diff both --across network.jitter=0ms,1us -o tie", "report tie"] {
+        let text = stdout(line);
+        assert!(text.contains("is clearly cheaper or faster"), "{text}");
     }
 }
 

@@ -2,11 +2,11 @@
 
 use rumormill_results::{Metric, Row, Summary};
 
-use super::{Change, Figure, Finding, compared_metrics, event, healthy_rows};
+use super::{Change, Figure, Finding, compared_latencies, event, healthy_rows};
 
 /// `None` unless there is a single point with several healthy rows.
 pub(super) fn find(summary: &Summary) -> Option<Finding<'_>> {
-    let mut rows = healthy_rows(summary);
+    let rows = healthy_rows(summary);
     if summary.is_sweep() || rows.len() < 2 {
         return None;
     }
@@ -19,21 +19,29 @@ pub(super) fn find(summary: &Summary) -> Option<Finding<'_>> {
         return Some(Finding::Ratio(headline));
     }
 
-    let traffic = summary.ratio_metric.metric();
-    rows.sort_by(|left, right| left.metrics.or_zero(traffic).total_cmp(&right.metrics.or_zero(traffic)));
-    let mut latencies = compared_metrics(summary).into_iter().filter(|&metric| metric != traffic);
-    if let Some(lead) = latencies.find_map(|metric| lead(&rows, metric)) {
-        return Some(Finding::Lead { lead, traffic: Change::between(lead.from.row, lead.to.row, traffic) });
+    // An event asks who handles it best, even if nobody does.
+    let event = event::metric(summary);
+    let asked = event.unwrap_or(summary.ratio_metric.metric());
+    let is_measured = rows.iter().all(|row| Figure::comparable(row, asked).is_some());
+    match best_lead(summary) {
+        Some((lead, traffic)) if !is_measured || event.is_none_or(|event| event == lead.metric()) => {
+            Some(Finding::Lead { lead, traffic })
+        }
+        _ if is_measured => Figure::extremes(rows, asked).map(Finding::Range),
+        _ => None,
     }
-    if let Some(lead) = lead(&rows, traffic) {
-        return Some(Finding::Lead { lead, traffic: None });
-    }
+}
 
-    let tied = event::metric(summary).unwrap_or(traffic);
-    if rows.iter().any(|row| Figure::comparable(row, tied).is_none()) {
-        return None;
+/// A lead in latency with the traffic of the same rows, or else a lead in traffic.
+pub(super) fn best_lead(summary: &Summary) -> Option<(Change<'_>, Option<Change<'_>>)> {
+    let traffic = summary.ratio_metric.metric();
+    let mut rows = healthy_rows(summary);
+    rows.sort_by(|left, right| left.metrics.or_zero(traffic).total_cmp(&right.metrics.or_zero(traffic)));
+
+    match compared_latencies(summary).into_iter().find_map(|metric| lead(&rows, metric)) {
+        Some(lead) => Some((lead, Change::between(lead.from.row, lead.to.row, traffic))),
+        None => Some((lead(&rows, traffic)?, None)),
     }
-    Figure::extremes(rows, tied).map(Finding::Range)
 }
 
 /// Compares the best row with the cheapest one that it clearly beats. `rows` start with the cheapest, which also

@@ -1,6 +1,6 @@
 //! The values that an answer quotes, and which of their differences are beyond the noise.
 
-use rumormill_results::{Metric, MetricGroup, Row, Summary, Unit, Value};
+use rumormill_results::{Metric, MetricGroup, Row, Summary, Unit, Value, metric};
 
 /// Fewer runs than this give no useful estimate of the noise.
 const MIN_RUNS: u64 = 3;
@@ -14,6 +14,9 @@ pub(super) const STEADY_NOISE: f64 = 1.05;
 const USUAL_NOISE: f64 = 1.25;
 /// The same for a latency with few samples.
 const SPARSE_NOISE: f64 = 1.5;
+/// The same for the time to recover from a fault. Its samples aren't independent, because they all hinge on the first
+/// few exchanges after the fault.
+const RECOVERY_NOISE: f64 = 4.0;
 
 /// A valid value of one row.
 #[derive(Clone, Copy, Debug)]
@@ -27,7 +30,8 @@ pub struct Figure<'a> {
 }
 
 impl<'a> Figure<'a> {
-    pub(crate) fn of(row: &'a Row, metric: Metric) -> Option<Self> {
+    /// `None` if the row lacks the metric, or its value is invalid.
+    pub fn of(row: &'a Row, metric: Metric) -> Option<Self> {
         Some(Self { row, metric, value: row.metrics.valid(metric)? })
     }
 
@@ -53,17 +57,37 @@ impl<'a> Figure<'a> {
             && other.value.number > self.value.number + 2.0 * deviation
     }
 
+    /// Whether this value and `other` can both be taken at face value, and differ only by noise.
+    pub fn is_tied_with(&self, other: &Self) -> bool {
+        let are_comparable =
+            [self, other].iter().all(|figure| Self::comparable(figure.row, figure.metric).is_some());
+        let differs = self.is_clearly_below(other) || other.is_clearly_below(self);
+        are_comparable && (!differs || self.shares_membership_with(other))
+    }
+
+    /// Our strategies share their membership code, so any difference there is luck.
+    fn shares_membership_with(&self, other: &Self) -> bool {
+        let is_membership = matches!(
+            self.metric.group,
+            MetricGroup::Detection | MetricGroup::Churn | MetricGroup::Election | MetricGroup::Boot
+        );
+        is_membership
+            && self.row.strategy().zip(other.row.strategy()).is_some_and(|(own, other)| own != other)
+    }
+
     /// The factor within which the value may vary, apart from what its standard deviation shows.
     fn noise(&self) -> f64 {
         let samples = &self.row.samples;
         let has_faults = self.row.cluster().is_some_and(|cluster| !cluster.faults.is_empty());
         let is_estimated = self.value.stddev.is_some() && samples.runs >= MIN_RUNS;
+        let is_recovery = [metric::CATCH_UP, metric::RECOVERY].contains(&self.metric.base());
         let is_sparse = samples.of(self.metric).is_none_or(|count| count < MIN_SAMPLES)
             || samples.too_few_for(self.metric).is_some();
 
         match (self.is_traffic(), is_estimated) {
             (true, false) if has_faults => USUAL_NOISE,
             (true, _) => STEADY_NOISE,
+            (false, false) if is_recovery => RECOVERY_NOISE,
             (false, false) if is_sparse => SPARSE_NOISE,
             (false, true) if !is_sparse => STEADY_NOISE,
             (false, _) => USUAL_NOISE,
@@ -86,20 +110,17 @@ pub struct Change<'a> {
 }
 
 impl<'a> Change<'a> {
-    /// Compares two rows. Returns `None` unless the difference is both real and fair.
+    /// Compares two rows. Returns `None` unless the difference is both real and fair, so that isn't yet
+    /// [a tie](Figure::is_tied_with).
     pub fn between(from: &'a Row, to: &'a Row, metric: Metric) -> Option<Self> {
         let change = Self { from: Figure::comparable(from, metric)?, to: Figure::comparable(to, metric)? };
         let [low, high] = if change.is_rise() { [change.from, change.to] } else { [change.to, change.from] };
 
-        // Our strategies share their membership code, so any difference there is luck.
-        let is_membership = matches!(
-            metric.group,
-            MetricGroup::Detection | MetricGroup::Churn | MetricGroup::Election | MetricGroup::Boot
-        );
-        let differs_in_strategy = from.strategy().zip(to.strategy()).is_some_and(|(from, to)| from != to);
-        let has_less_work = low.is_traffic() && high.row.has_state() && !low.row.has_state();
+        // A protocol that only broadcasts events has less to do than one that replicates state.
+        let has_less_work =
+            low.is_traffic() && from.variant != to.variant && high.row.has_state() && !low.row.has_state();
 
-        let is_unfair = is_membership && differs_in_strategy || has_less_work;
+        let is_unfair = low.shares_membership_with(&high) || has_less_work;
         (!is_unfair && low.value.number > 0.0 && low.is_clearly_below(&high)).then_some(change)
     }
 

@@ -18,9 +18,10 @@ pub(super) fn find(summary: &Summary, only: Option<Metric>) -> Option<Finding<'_
     let scaled = only.or(event::metric(summary).filter(|_| traffic == metric::BANDWIDTH)).unwrap_or(traffic);
     let metrics_of = |axis: &Parameter| if is_scale(axis) { vec![scaled] } else { all_metrics.clone() };
 
-    let effects =
-        parameters.iter().filter_map(|axis| Some((axis, effect(summary, axis, &metrics_of(axis))?)));
-    let strongest = effects.min_by(|left, right| right.1.factor().total_cmp(&left.1.factor()));
+    let mut strongest = strongest_effect(summary, &parameters, metrics_of);
+    if strongest.is_none() && only.is_none() {
+        strongest = strongest_effect(summary, &parameters, |_| vec![metric::BANDWIDTH_CROSS_ZONE]);
+    }
     let axis = strongest.map(|(axis, _)| axis).or(parameters.first())?;
 
     if scaled == traffic
@@ -40,7 +41,17 @@ pub(super) fn find(summary: &Summary, only: Option<Metric>) -> Option<Finding<'_
     Some(Finding::Effect { axis: axis.clone(), change, parallel, opposite })
 }
 
-fn is_scale(axis: &Parameter) -> bool {
+fn strongest_effect<'a, 'b>(
+    summary: &'a Summary,
+    parameters: &'b [Parameter],
+    metrics_of: impl Fn(&Parameter) -> Vec<Metric>,
+) -> Option<(&'b Parameter, Change<'a>)> {
+    let effects =
+        parameters.iter().filter_map(|axis| Some((axis, effect(summary, axis, &metrics_of(axis))?)));
+    effects.min_by(|left, right| right.1.factor().total_cmp(&left.1.factor()))
+}
+
+pub(super) fn is_scale(axis: &Parameter) -> bool {
     axis.is_size() || axis.is_write_rate()
 }
 
@@ -66,7 +77,7 @@ pub(crate) fn series<'a>(summary: &'a Summary, axis: &Parameter) -> Vec<Vec<&'a 
     all
 }
 
-fn effect<'a>(summary: &'a Summary, axis: &Parameter, metrics: &[Metric]) -> Option<Change<'a>> {
+pub(super) fn effect<'a>(summary: &'a Summary, axis: &Parameter, metrics: &[Metric]) -> Option<Change<'a>> {
     let all = series(summary, axis);
     Change::largest(
         all.iter().flat_map(|rows| metrics.iter().filter_map(|&metric| change_along(rows, axis, metric))),
@@ -116,15 +127,17 @@ fn no_effect<'a>(
     parameters: &[Parameter],
     mut metrics: Vec<Metric>,
 ) -> Option<Finding<'a>> {
+    let all: Vec<_> = parameters.iter().flat_map(|axis| series(summary, axis)).collect();
+    let extremes = |metric| all.iter().filter_map(move |rows| Figure::extremes(rows.iter().copied(), metric));
     let vouches =
         |row, metric| Figure::comparable(row, metric).is_some_and(|figure| figure.value.number > 0.0);
-    metrics.retain(|&metric| summary.rows.iter().all(|row| vouches(row, metric)));
-    let first = *metrics.first()?;
+    metrics.retain(|&metric| {
+        summary.rows.iter().all(|row| vouches(row, metric))
+            && extremes(metric).all(|[low, high]| low.is_tied_with(&high))
+    });
 
     let spread = |[low, high]: &[Figure<'_>; 2]| high.value.number / low.value.number;
-    let all = parameters.iter().flat_map(|axis| series(summary, axis));
-    let extremes = all
-        .filter_map(|rows| Figure::extremes(rows, first))
-        .max_by(|left, right| spread(left).total_cmp(&spread(right)))?;
+    let extremes =
+        extremes(*metrics.first()?).max_by(|left, right| spread(left).total_cmp(&spread(right)))?;
     Some(Finding::NoEffect { metrics, extremes })
 }

@@ -32,8 +32,12 @@ pub(super) fn find<'a>(summary: &'a Summary, finding: &Finding<'_>) -> Vec<Troub
     let mut covered = Vec::new();
     match finding {
         Finding::Incomplete => rows.clear(),
-        // A search expects some settings to fail.
-        Finding::BestSetting { .. } | Finding::NoSetting => rows.retain(|row| row.status == Status::Pass),
+        // A regression has its own sentence about the errors.
+        Finding::Conclusion(_) if summary.status > Status::Pass => rows.clear(),
+        // A search expects some settings to fail its thresholds.
+        Finding::BestSetting { .. } | Finding::NoSetting => {
+            covered.extend(summary.parsed_thresholds().iter().map(Threshold::metric));
+        }
         Finding::FailedThreshold(result, _) => covered.extend(result.parsed().map(Threshold::metric)),
         _ => {}
     }

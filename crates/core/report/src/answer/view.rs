@@ -6,7 +6,7 @@ use rumormill_results::{
     Metric, Parameter, RatioMetric, Summary, SummaryKind, Threshold, format::distinct, metric,
 };
 
-use super::{Answer, Change, Figure, Finding, compared_metrics, event, series, sweep};
+use super::{Answer, Figure, Finding, compared_latencies, compared_metrics, event, series, sweep};
 use crate::MAIN_HISTOGRAMS;
 
 /// What a page or a plot leads with.
@@ -92,30 +92,14 @@ impl Answer<'_> {
         let is_still =
             |metric| matches!(sweep::find(self.summary, Some(metric)), Some(Finding::NoEffect { .. }));
         self.named_metrics() == [metric::BANDWIDTH]
-            && compared_metrics(self.summary)
-                .into_iter()
-                .filter(|&metric| metric != metric::BANDWIDTH)
-                .all(is_still)
+            && compared_latencies(self.summary).into_iter().all(is_still)
     }
 
     /// The metrics that the title is about.
     pub(crate) fn named_metrics(&self) -> Vec<Metric> {
-        match &self.finding {
-            Finding::BestSetting { best: figure, .. }
-            | Finding::NoEffect { extremes: [figure, _], .. }
-            | Finding::Range([figure, _])
-            | Finding::Event(figure)
-            | Finding::Single(figure) => vec![figure.metric],
-            Finding::Effect { change: first, opposite: second, .. }
-            | Finding::Lead { lead: first, traffic: second } => {
-                [first].into_iter().chain(second).map(Change::metric).collect()
-            }
-            Finding::FailedThreshold(result, _) => Vec::from_iter(result.parsed().map(Threshold::metric)),
-            Finding::Ratio(_) | Finding::RatioTrend(..) => vec![self.summary.ratio_metric.metric()],
+        match self.finding {
             Finding::Unhealthy => self.troubles.iter().map(|trouble| trouble.metric).collect(),
-            Finding::Incomplete | Finding::SustainedRates | Finding::NoSetting | Finding::Description => {
-                Vec::new()
-            }
+            _ => self.finding.metrics(self.summary),
         }
     }
 

@@ -4,16 +4,13 @@ mod phrases;
 mod problems;
 mod remark;
 mod rows;
+mod supplements;
 mod sweeps;
 
-use rumormill_results::{
-    Conditions, Parameter, Status,
-    format::distinct,
-    text::{capitalize, list},
-};
+use rumormill_results::{Conditions, Parameter, Row, Status, Summary, format::distinct, text::list};
 
-use self::phrases::amount;
-use super::{Answer, Figure, Finding, event, healthy_rows};
+use self::phrases::{amount, circumstances};
+use super::{Answer, Figure, Finding};
 use crate::layout::{cluster_sizes, load};
 
 /// The scenario names that a command gets by default, and that say nothing.
@@ -23,40 +20,28 @@ const DEFAULT_NAMES: [&str; 4] = ["compare", "diff", "load", "run"];
 const MAX_NAMED_VARIANTS: usize = 4;
 
 impl Answer<'_> {
-    /// The finding, followed by the troubles. The last sentence has no period.
+    /// The finding, followed by its caveats, the supplement and the troubles. The last sentence has no period.
     pub fn title(&self) -> String {
         let mut sentences = Vec::new();
         if !matches!(self.finding, Finding::Unhealthy) {
             sentences.push(self.statement().unwrap_or_else(|| self.describe()));
         }
-        sentences.extend(self.supplement());
-        sentences.extend(self.trouble_sentences());
+        sentences.extend(self.caveats());
+        sentences.extend(self.supplement.as_ref().and_then(|own| supplements::sentence(self.summary, own)));
+        sentences.extend(self.troubles.iter().map(|trouble| problems::trouble(self.summary, trouble)));
         sentences.join(". ")
-    }
-
-    /// What went wrong, starting with the worst.
-    pub fn trouble_sentences(&self) -> Vec<String> {
-        self.troubles.iter().map(|trouble| problems::trouble(self.summary, trouble)).collect()
     }
 
     fn statement(&self) -> Option<String> {
         let summary = self.summary;
         Some(match &self.finding {
             Finding::Incomplete | Finding::Unhealthy | Finding::Description => return None,
+            Finding::Conclusion(text) => (*text).to_owned(),
             Finding::SustainedRates => load::answer(summary, &cluster_sizes(&summary.conditions())?)?,
-            Finding::BestSetting { best, rival } => {
-                let name = |row| summary.row_label(row, &summary.parameters());
-                match rival {
-                    None => format!("Cheapest passing setting: {}, at {}", name(best.row), amount(best)),
-                    Some(rival) => format!(
-                        "Cheapest passing settings, within the noise: {} ({}) and {}",
-                        name(best.row),
-                        amount(best),
-                        name(rival)
-                    ),
-                }
+            Finding::BestSetting { best, rivals } => best_setting(summary, best, rivals),
+            Finding::NoSetting if summary.rows.iter().any(|row| row.status == Status::Pass) => {
+                "No healthy setting passes the thresholds".to_owned()
             }
-            Finding::NoSetting if self.has_trouble() => "No healthy setting passes the thresholds".to_owned(),
             Finding::NoSetting => "No setting passes the thresholds".to_owned(),
             Finding::FailedThreshold(result, check) => problems::failed_threshold(summary, result, check),
             Finding::RatioTrend(axis, ends) => sweeps::ratio_trend(summary, axis, *ends)?,
@@ -68,31 +53,20 @@ impl Answer<'_> {
             }
             Finding::NoEffect { metrics, extremes } => sweeps::no_effect(summary, metrics, extremes),
             Finding::Ratio(headline) => rows::full_against_delta(summary, headline)?,
-            Finding::Lead { lead, traffic } => rows::lead(summary, lead, traffic.as_ref()),
+            Finding::Lead { lead, traffic } => {
+                format!("{}, {}", circumstances(lead.to.row), rows::lead(summary, lead, traffic.as_ref()))
+            }
             Finding::Range(extremes) => rows::range(summary, extremes),
             Finding::Event(figure) => rows::event(summary, figure),
             Finding::Single(figure) => rows::single(summary, figure),
         })
     }
 
-    /// What the finding would otherwise seem to deny or forget.
-    fn supplement(&self) -> Option<String> {
-        let summary = self.summary;
-        let lacks_snapshot =
-            summary.conditions().iter().flat_map(|cluster| cluster.trace).any(|trace| trace.lacks_snapshot);
-        match &self.finding {
-            Finding::FailedThreshold(..) => problems::other_failures(summary),
-            Finding::Ratio(_) | Finding::RatioTrend(..) if lacks_snapshot => {
-                Some("That counts only the keys that the trace wrote".to_owned())
-            }
-            Finding::Ratio(_) | Finding::Lead { .. } => {
-                let timing =
-                    event::metric(summary).filter(|metric| !self.named_metrics().contains(metric))?;
-                let extremes = Figure::extremes(healthy_rows(summary), timing)?;
-                Some(capitalize(&format!("{} is {}", timing.noun(), phrases::span(&extremes))))
-            }
-            _ => None,
-        }
+    /// What a trace does to the finding's bandwidth.
+    fn caveats(&self) -> impl Iterator<Item = String> {
+        let is_ratio = matches!(self.finding, Finding::Ratio(_) | Finding::RatioTrend(..));
+        let snapshot = if is_ratio { supplements::missing_snapshot(self.summary) } else { None };
+        snapshot.into_iter().chain(supplements::idle_end(self.summary, &self.named_metrics()))
     }
 
     fn describe(&self) -> String {
@@ -111,6 +85,16 @@ impl Answer<'_> {
         let variants: Vec<_> = summary.rows.iter().map(|row| row.variant.as_str()).collect();
         description(subject, &variants, &summary.conditions(), &summary.parameters(), &summary.scenario)
     }
+}
+
+fn best_setting(summary: &Summary, best: &Figure<'_>, rivals: &[&Row]) -> String {
+    let name = |row| summary.row_label(row, &summary.parameters());
+    let others = match rivals {
+        [] => return format!("Cheapest passing setting: {}, at {}", name(best.row), amount(best)),
+        [only] => name(only),
+        several => format!("{} others", several.len()),
+    };
+    format!("Cheapest passing settings, within the noise: {} ({}) and {others}", name(best.row), amount(best))
 }
 
 /// A title such as "Sweep of delta on 100 nodes, by fanout (crash)". `subject` is its first words.

@@ -32,8 +32,8 @@ impl Plot {
     pub fn draw(&self, report: &Report) -> Option<String> {
         let summary = &report.summary;
         let layout = Layout::new(report, Detail::Summary);
-        let chosen = self.histogram.or(self.metrics.first().copied());
-        let answer = chosen.map_or_else(|| Answer::new(summary), |metric| Answer::about(summary, metric));
+        let chosen = if self.histogram.is_some() { self.histogram.as_slice() } else { &self.metrics };
+        let answer = Answer::about(summary, chosen);
         let title = match (&self.title, self.axes) {
             (Some(title), _) => title.clone(),
             (None, Some([x, y])) => capitalize(&format!("{} vs. {}", y.noun(), x.noun())),

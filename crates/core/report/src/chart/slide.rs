@@ -11,6 +11,8 @@ use crate::layout::Layout;
 /// Slide size limits, in multiples of 16 × 9 CSS pixels. Text looks smaller on a larger slide.
 const MIN_UNITS: u32 = 56;
 const MAX_UNITS: u32 = 400;
+/// A slide grows up to this size to keep its conditions on one line.
+const MAX_UNITS_FOR_CONDITIONS: u32 = 72;
 /// A slide grows in steps of this size until its charts fit.
 const UNITS_STEP: usize = 4;
 
@@ -57,7 +59,7 @@ struct Slide<'a> {
 }
 
 impl Slide<'_> {
-    /// `None` if the charts need a larger slide.
+    /// `None` if the charts or the conditions need a larger slide.
     fn draw(&self, units: u32) -> Option<Svg> {
         let mut svg = Svg::new(f64::from(16 * units), f64::from(9 * units));
         svg.rect("background", (0.0, 0.0), (svg.width(), svg.height()), "");
@@ -66,6 +68,9 @@ impl Slide<'_> {
         let title = wrap(self.title, inner_width / TITLE_WIDTH_FACTOR);
         let below_title = write(&mut svg, "title", (MARGIN, MARGIN / 2.0), TITLE_LINE_HEIGHT, &title);
         let conditions = wrap(&self.conditions, inner_width * 1.15);
+        if conditions.len() > 1 && units < MAX_UNITS_FOR_CONDITIONS {
+            return None;
+        }
         let top = write(&mut svg, "tick", (MARGIN, below_title + 5.0), LINE_HEIGHT, &conditions) + 8.0;
 
         let caption = wrap(&self.caption, inner_width * 1.15);

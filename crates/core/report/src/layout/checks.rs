@@ -110,7 +110,7 @@ pub(super) fn threshold(result: &ThresholdResult) -> Notice {
     };
 
     let mut notes = distinct(failed.iter().filter_map(|check| match &check.missing_samples {
-        Some(missing) => Some(format!("{} isn't 0", missing.metric)),
+        Some(missing) => Some(format!("because of {}", missing.metric.bare_noun())),
         None if check.is_stopped => Some("stopped early".to_owned()),
         None => check.value.is_none().then(|| "not always measured".to_owned()),
     }));

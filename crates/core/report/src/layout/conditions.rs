@@ -4,7 +4,7 @@ use std::iter;
 
 use rumormill_results::{
     Conditions, Network, Row, Summary,
-    format::{bits, bytes, distinct, percent, short_number, time},
+    format::{age, bits, bytes, distinct, percent, short_number, time},
     metric,
     text::{capitalize, list},
     units,
@@ -162,9 +162,15 @@ fn omitted_recovery(clusters: &[&Conditions]) -> Option<String> {
     Some(format!("the measurement ends {when} the recovery"))
 }
 
-/// The nodes, the writes and the network in one line.
+/// The nodes, the writes and the network in one line, with anything that is modeled although it looks real.
 pub(super) fn brief(summary: &Summary) -> String {
-    format!("{} {}.", setting(summary), capitalize(&network(&summary.conditions())))
+    let clusters = summary.conditions();
+    let mut parts = vec![network(&clusters)];
+    let stepped = clusters.iter().find(|cluster| !cluster.is_simulated() && !cluster.is_real_time());
+    parts.extend(stepped.map(|cluster| kind_of_nodes(cluster)[1].to_owned()));
+    let models = clusters.iter().filter_map(|cluster| cluster.model_of.as_ref());
+    parts.extend(distinct(models).iter().map(|original| format!("model of {original}")));
+    format!("{} {}.", setting(summary), capitalize(&parts.join("; ")))
 }
 
 pub(crate) fn cluster_sizes(clusters: &[&Conditions]) -> Option<String> {
@@ -323,15 +329,6 @@ fn state(clusters: &[&Conditions]) -> Option<String> {
     nonzero_range(clusters.iter().map(|cluster| cluster.workload.state_bytes_per_node.unwrap_or(0.0)), bytes)
 }
 
-fn age(seconds: f64) -> String {
-    match seconds / 3_600.0 {
-        ..1.0 => time(seconds),
-        24.0 => "1 day".to_owned(),
-        hours @ ..48.0 => format!("{} h", short_number(hours)),
-        hours => format!("{} days", short_number(hours / 24.0)),
-    }
-}
-
 fn value_files(clusters: &[&Conditions]) -> String {
     let files = clusters.iter().filter_map(|cluster| cluster.workload.value_file);
     let descriptions = files.map(|file| {
@@ -373,10 +370,10 @@ fn trace(cluster: &Conditions) -> Option<String> {
         text += ", no warm-up";
     }
 
-    let idle_seconds = (trace.warm_up_seconds + cluster.measured_seconds - trace.seconds).round();
+    let idle_seconds = cluster.idle_seconds();
     if trace.is_cut_short {
         text += ", cut short by the duration";
-    } else if trace.writes > 0 && idle_seconds > 0.0 {
+    } else if idle_seconds > 0.0 {
         text += &format!(", then idle for {} (phases.measure)", time(idle_seconds));
     }
     Some(text)
@@ -431,7 +428,9 @@ fn runs(summary: &Summary) -> Option<String> {
         text += " each";
     }
     if !counts.is_empty() {
-        text += &format!(": {}", counts.join(", "));
+        let follows_nothing =
+            counts.len() == 1 && samples.clone().all(|samples| samples.writes == 0) && !summary.has_crashes();
+        text += &format!("{} {}", if follows_nothing { "," } else { ":" }, counts.join(", "));
     }
     if rows.iter().any(|row| row.samples.runs > 1) {
         text += "; mean ± σ";

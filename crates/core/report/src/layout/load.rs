@@ -3,10 +3,15 @@
 use rumormill_results::{
     Bottleneck, LimitCause, LoadResult, Status, Summary,
     format::{distinct, time, write_rate, writes_per_second},
-    metric, units,
+    metric,
+    text::list,
+    units,
 };
 
 use super::{Block, Cell, Detail, Fact, Priority, Table, Tone};
+
+/// With more tests, a title names only the extremes.
+const MAX_NAMED_TESTS: usize = 3;
 
 /// Several tests are compared in one table, and list their steps only on request.
 pub(super) fn blocks(summary: &Summary, detail: Detail) -> Vec<Block> {
@@ -121,15 +126,11 @@ pub(super) fn criteria(summary: &Summary) -> String {
 
 /// The title, if the tests have rates that can be taken at face value.
 pub(crate) fn answer(summary: &Summary, nodes: &str) -> Option<String> {
-    let rate = |test: &LoadResult| {
-        let bound = if test.sustained > 0.0 && test.is_lower_bound() { "at least " } else { "" };
-        format!("{bound}{}", write_rate(test.sustained))
-    };
     match summary.load_tests() {
         all if all.iter().all(|test| test.sustained == 0.0) => {
             Some(format!("No write rate passes on {nodes} nodes"))
         }
-        all if all.iter().any(|test| !test.is_comparable) => None,
+        all if all.iter().any(|test| test.sustained > 0.0 && !test.is_comparable) => None,
         [test] => {
             let limit = match (&test.cause, test.limited_by) {
                 (Some(LimitCause::Resource { resource, .. }), _) => format!(", limited by the {resource}"),
@@ -137,15 +138,38 @@ pub(crate) fn answer(summary: &Summary, nodes: &str) -> Option<String> {
                 (_, other) => format!(", limited by the {other}"),
             };
             let duration = time(summary.reported_step(test)?.cluster()?.measured_seconds);
-            Some(format!("{nodes} nodes sustain {} writes/s for {duration}{limit}", rate(test)))
+            Some(format!("{nodes} nodes sustain {} for {duration}{limit}", sustained(test)))
         }
-        [first, second] if first.point == second.point => {
-            let [first, second] =
-                [first, second].map(|test| format!("{} sustains {}", test.variant, rate(test)));
-            Some(format!("At {nodes} nodes, {first} writes/s and {second}"))
+        all => {
+            let parameters = summary.parameters();
+            let name = |test: &LoadResult| {
+                let settings = Vec::from_iter(parameters.iter().map(|axis| axis.phrase(&test.point)));
+                let with = if settings.is_empty() { "" } else { " with " };
+                format!("{}{with}{}", test.variant, list(&settings))
+            };
+            if all.len() <= MAX_NAMED_TESTS && parameters.len() <= 1 {
+                let claims = all.iter().map(|test| match test.sustained {
+                    0.0 => format!("no rate passes for {}", name(test)),
+                    _ => format!("{} sustains {}", name(test), sustained(test)),
+                });
+                return Some(format!("At {nodes} nodes, {}", list(&Vec::from_iter(claims))));
+            }
+
+            let by_rate =
+                |left: &&LoadResult, right: &&LoadResult| left.sustained.total_cmp(&right.sustained);
+            let [low, high] = [all.iter().min_by(by_rate)?, all.iter().max_by(by_rate)?];
+            let [low, high] = [low, high].map(|test| format!("{} for {}", sustained(test), name(test)));
+            Some(format!("The {} tests range from {low} to {high}", all.len()))
         }
-        _ => None,
     }
+}
+
+fn sustained(test: &LoadResult) -> String {
+    if test.sustained == 0.0 {
+        return "no passing rate".to_owned();
+    }
+    let bound = if test.is_lower_bound() { "at least " } else { "" };
+    format!("{bound}{}", writes_per_second(test.sustained))
 }
 
 /// The margin and the bottleneck of a single test.

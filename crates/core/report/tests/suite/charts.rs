@@ -72,12 +72,12 @@ fn a_chart_of_three_keys_has_panels_with_equal_axes_and_names_instead_of_keys() 
     }
 
     let chart = plot(&runs, "bandwidth");
-    for text in [">50 nodes: ", ">200 nodes: ", ">packet loss 5%<", ">fanout<", "Bandwidth"] {
+    for text in [">packet loss 0%: ", ">packet loss 5%: ", ">fanout 8<", ">nodes (log)<", "Bandwidth"] {
         assert!(chart.contains(text), "{text}: {chart}");
     }
     assert!(!chart.contains("cluster.nodes<"), "{chart}");
     assert!(!chart.contains("Convergence"), "{chart}");
-    assert_eq!(chart.matches(">1 kB/s<").count(), 3, "all panels have the same axis: {chart}");
+    assert_eq!(chart.matches(">1 kB/s<").count(), 2, "all panels have the same axis: {chart}");
     // Editors such as Inkscape don't reliably support CSS variables or classes.
     assert!(!chart.contains("var("), "{chart}");
     assert!(!chart.contains("class="), "{chart}");

@@ -39,8 +39,9 @@ fn extra_columns_appear_by_fixed_rules() {
         assert_eq!(extras(&|variant| variant.metrics.set(metric::FALSE_POSITIVES, count)), shown);
     }
 
-    for (superseded_fraction, shown) in [(0.05, ""), (0.06, "6.00%")] {
-        assert_eq!(extras(&|variant| variant.metrics.set(metric::SUPERSEDED, superseded_fraction)), shown);
+    for (fraction, mentions) in [(0.05, 0), (0.06, 1)] {
+        let other = run("other", 1.0).with(|run| run.metrics.set(metric::SUPERSEDED, fraction));
+        assert_eq!(summary(&[run("delta", 1.0), other]).matches("superseded").count(), mentions);
     }
 
     assert_eq!(extras(&|variant| variant.metrics.set(metric::BANDWIDTH_CROSS_ZONE, 125.0)), "125 B/s");
@@ -84,7 +85,7 @@ fn a_percentile_of_few_samples_is_shown_with_their_number() {
 fn a_wide_table_stays_whole_and_keeps_the_metrics_with_thresholds() {
     let runs = [
         run("delta", 2_000.0)
-            .writes(&[(1_000, 800)])
+            .with(|run| run.metrics.set(metric::BANDWIDTH_CROSS_ZONE, 1.0))
             .with(|run| run.metrics.set(metric::BANDWIDTH_NODE_P99, 1.0))
             .at("cluster.nodes=1000, node.preset=memberlist-lan"),
         run("full", 84_200.0).problem(saturated()).at("cluster.nodes=10, node.preset=lan"),

@@ -10,11 +10,13 @@ pub(super) struct Names {
     nouns: Option<[&'static str; 2]>,
     heading: Option<[&'static str; 2]>,
     card: Option<[&'static str; 2]>,
+    unit_suffix: &'static str,
     is_featured: bool,
 }
 
 impl Names {
-    pub(super) const NONE: Self = Self { nouns: None, heading: None, card: None, is_featured: false };
+    pub(super) const NONE: Self =
+        Self { nouns: None, heading: None, card: None, unit_suffix: "", is_featured: false };
 
     pub(super) const fn noun(self, noun: &'static str) -> Self {
         self.counts(noun, noun)
@@ -30,6 +32,10 @@ impl Names {
 
     pub(super) const fn featured(self, upper: &'static str, lower: &'static str) -> Self {
         Self { is_featured: true, ..self.heading(upper, lower) }
+    }
+
+    pub(super) const fn unit_suffix(self, unit_suffix: &'static str) -> Self {
+        Self { unit_suffix, ..self }
     }
 
     pub(super) const fn card(self, title: &'static str, meaning: &'static str) -> Self {
@@ -63,6 +69,11 @@ impl Metric {
     pub fn counted(self, count: u64) -> String {
         let [singular, plural] = self.names.nouns.unwrap_or([self.base_name; 2]);
         pluralize(count, singular, plural)
+    }
+
+    /// What follows a value in a sentence, if its [`Unit`](crate::Unit) prints a bare number.
+    pub const fn unit_suffix(self) -> &'static str {
+        self.names.unit_suffix
     }
 
     /// The two lines above its column.

@@ -109,6 +109,7 @@ metrics! {
 
     Convergence, Facts {
         /// Writes
+        #[noun("the number of writes")]
         WRITES = "writes", Count, Scalar, Neither, Mean, Listed needs WRITES;
     }
 
@@ -152,11 +153,13 @@ metrics! {
 
     Throughput, Facts {
         /// Offered writes per second
-        #[noun("the offered write rate")]
+        #[noun("offered write rate")]
+        #[unit_suffix(" writes/s")]
         #[heading("offered", "writes/s")]
         OFFERED = "offered", Plain, Scalar, Neither, Mean, Main;
         /// Delivered writes per second
-        #[noun("the delivered write rate")]
+        #[noun("delivered write rate")]
+        #[unit_suffix(" writes/s")]
         #[heading("delivered", "writes/s")]
         DELIVERED = "delivered", Plain, Scalar, Higher, Mean, Main;
         /// Writes dropped by the load generator
@@ -368,10 +371,12 @@ metrics! {
 
     Load, Facts {
         /// Sustained writes per second
-        #[noun("the sustained write rate")]
+        #[noun("sustained write rate")]
+        #[unit_suffix(" writes/s")]
         SUSTAINED = "sustained", Count, Scalar, Higher, Mean, Listed;
         /// Highest write rate that passed
-        #[noun("the highest passing write rate")]
+        #[noun("highest passing write rate")]
+        #[unit_suffix(" writes/s")]
         HIGHEST_PASSING = "highest-passing", Count, Scalar, Higher, Mean, Listed;
         /// Limit on the p99 convergence latency
         CONVERGENCE_LIMIT = "convergence-limit", Seconds, Scalar, Lower, Max, Listed;

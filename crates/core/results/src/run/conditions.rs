@@ -226,6 +226,14 @@ impl TraceStats {
 }
 
 impl Conditions {
+    /// For how many whole seconds the measured phase goes on after the end of a trace with writes.
+    pub fn idle_seconds(&self) -> f64 {
+        let Some(trace) = self.trace.filter(|trace| trace.writes > 0 && !trace.is_cut_short) else {
+            return 0.0;
+        };
+        (trace.warm_up_seconds + self.measured_seconds - trace.seconds).round().max(0.0)
+    }
+
     /// Whether the nodes ran in the simulator.
     pub fn is_simulated(&self) -> bool {
         self.backend == BackendKind::Sim

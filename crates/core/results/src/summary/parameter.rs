@@ -4,13 +4,13 @@ use rumormill_protocol::{parse_duration, settings::KeyUnit};
 use rumormill_scenario::{Rate, fixed_unit};
 
 use super::Point;
-use crate::format::{bits, bytes, percent, short_number, time};
+use crate::format::{age, bits, bytes, percent, short_number};
 
 const NODES: &str = "cluster.nodes";
 const RATE: &str = "workload.writes_per_second";
 
 /// Display names for keys whose last segment would be unclear.
-const NOUNS: [(&str, &str); 11] = [
+const NOUNS: [(&str, &str); 17] = [
     (RATE, "writes per second"),
     ("cluster.state_bytes", "state per node"),
     ("cluster.value_bytes", "value size"),
@@ -21,7 +21,13 @@ const NOUNS: [(&str, &str); 11] = [
     ("fault.loss", "fault packet loss"),
     ("fault.at", "fault start"),
     ("fault.for", "fault duration"),
+    ("fault.every", "fault interval"),
+    ("cluster.age", "cluster age"),
+    ("phases.measure", "duration"),
+    ("workload.joins_per_second", "join rate"),
+    ("workload.leaves_per_second", "leave rate"),
     ("node.sync_interval", "interval"),
+    ("node.zone_aware", "zone awareness"),
 ];
 
 /// A key with at least two values.
@@ -51,7 +57,7 @@ impl<'a> Quantity<'a> {
         if let Some(number) = digits.parse().ok().filter(|number: &f64| number.is_finite()) {
             Some(Self { number, show: short_number, suffix })
         } else if let Ok(duration) = parse_duration(value) {
-            Some(Self { number: duration.as_secs_f64(), show: time, suffix: "" })
+            Some(Self { number: duration.as_secs_f64(), show: age, suffix: "" })
         } else {
             Some(Self { number: value.parse::<Rate>().ok()?.bits_per_second? as f64, show: bits, suffix: "" })
         }
@@ -96,7 +102,12 @@ impl Parameter {
 
     /// Whether the values are sizes, which suit a log scale.
     pub fn is_size(&self) -> bool {
-        ["nodes", "keys_per_node"].contains(&last_key_segment(&self.key)) || self.unit == Some(KeyUnit::Bytes)
+        self.is_count() || self.unit == Some(KeyUnit::Bytes)
+    }
+
+    /// Whether the values are numbers of nodes or keys.
+    pub fn is_count(&self) -> bool {
+        ["nodes", "keys_per_node"].contains(&last_key_segment(&self.key))
     }
 
     /// Whether the key is a setting of the protocol.
@@ -107,6 +118,11 @@ impl Parameter {
     /// Whether the key is the write rate.
     pub fn is_write_rate(&self) -> bool {
         self.key == RATE
+    }
+
+    /// Whether the key is the write rate, and its values are for the whole cluster.
+    pub fn is_total_write_rate(&self) -> bool {
+        self.is_write_rate() && self.values.iter().all(|value| !value.contains('/'))
     }
 
     /// The position of a point on this parameter's axis.
@@ -130,8 +146,7 @@ impl Parameter {
 
     /// The axis title.
     pub fn title(&self) -> String {
-        let is_cluster_wide = self.key == RATE && !self.values[0].contains('/');
-        self.noun() + if is_cluster_wide { " in the cluster" } else { "" }
+        self.noun() + if self.is_total_write_rate() { " in the cluster" } else { "" }
     }
 
     /// A value with its unit, such as `5%`.

@@ -32,7 +32,10 @@ impl ThresholdResult {
     /// Formats the value of one of the checks, with enough digits to show on which side of the limit it is.
     pub fn show(&self, check: &Check) -> String {
         let Some(number) = check.value else { return "not measured".to_owned() };
-        let mut text = check.unit.show_against(number, self.parsed().map_or(number, Threshold::limit));
+        let mut text = match self.parsed() {
+            Some(threshold) => check.unit.show_against(number, threshold.limit()),
+            None => check.unit.show(number),
+        };
         if check.is_lower_bound {
             text.insert_str(0, "> ");
         }

@@ -22,6 +22,11 @@ pub(super) fn span(extremes: &[Figure<'_>; 2]) -> String {
     if low == high { low } else { format!("{low} to {high}") }
 }
 
+/// Qualifies a tie, which more runs might break.
+pub(super) fn in_one_run(summary: &Summary) -> &'static str {
+    if summary.rows.iter().all(|row| row.samples.runs == 1) { " in a single run" } else { "" }
+}
+
 /// `40 nodes`.
 pub(super) fn nodes(row: &Row) -> String {
     format!("{} nodes", sizes(row))
@@ -50,7 +55,7 @@ fn events(row: &Row) -> Option<String> {
         1..=MAX_NAMED_EVENTS => {
             Some(list(&Vec::from_iter(faults.iter().map(|(name, &count)| event(name, count)))))
         }
-        kinds => Some(format!("{kinds} kinds of faults")),
+        kinds => Some(format!("{kinds} kinds of events")),
     }
 }
 
@@ -90,6 +95,26 @@ pub(super) fn is_cluster_size(axis: &Parameter) -> bool {
     axis.key == key::NODES.path
 }
 
+/// Adds the unit that a column of these labels has in its heading.
+pub(super) fn with_unit(axis: &Parameter, labels: &str) -> String {
+    if is_cluster_size(axis) {
+        format!("{labels} nodes")
+    } else if axis.is_total_write_rate() {
+        format!("{labels} write{}/s", if labels == "1" { "" } else { "s" })
+    } else {
+        labels.to_owned()
+    }
+}
+
+/// `10 and 20 nodes` or `fanout 1 and 2`.
+pub(super) fn axis_values(axis: &Parameter, labels: &str) -> String {
+    if is_cluster_size(axis) || axis.is_total_write_rate() {
+        with_unit(axis, labels)
+    } else {
+        format!("{} {labels}", axis.noun())
+    }
+}
+
 /// What a sentence calls a parameter. Its own noun is for the heading above its values.
 pub(super) fn axis_noun(axis: &Parameter) -> String {
     if is_cluster_size(axis) {
@@ -98,6 +123,8 @@ pub(super) fn axis_noun(axis: &Parameter) -> String {
         "write rate".to_owned()
     } else if axis.key == key::ON.path {
         "backend".to_owned()
+    } else if axis.is_count() {
+        format!("the number of {}", axis.noun())
     } else {
         axis.noun()
     }

@@ -1,7 +1,7 @@
 //! Sentences about failed thresholds and unhealthy rows.
 
 use rumormill_results::{
-    Check, Row, Status, Summary, Threshold, ThresholdResult,
+    Check, Row, Status, Summary, Threshold, ThresholdResult, Unit,
     format::{bits, distinct, pluralize, write_rate},
     metric,
     text::{capitalize, list},
@@ -27,16 +27,38 @@ pub(super) fn failed_threshold(summary: &Summary, result: &ThresholdResult, chec
     format!("For {}, {claim}", row.map_or_else(|| check.row.clone(), |row| subject(summary, row)))
 }
 
-fn violation(threshold: &Threshold, check: &Check) -> String {
+/// `check` is the one that came closest to the limit.
+pub(super) fn passed_threshold(summary: &Summary, result: &ThresholdResult, check: &Check) -> Option<String> {
+    let threshold = result.parsed()?;
     let metric = threshold.metric();
-    let noun = metric.noun();
-    let Some(value) = check.value else {
-        return format!("the threshold on {noun} fails, because nothing measured it");
+    let value = check.value?;
+    let is_single = result.checks.len() == 1;
+    let claim = if metric.is_error_count() && result.checks.iter().all(|check| check.value == Some(0.0)) {
+        format!("there are no {}", metric.bare_noun())
+    } else {
+        let bound = match (threshold.is_upper, is_single) {
+            (true, false) => "at most ",
+            (false, false) => "at least ",
+            (_, true) if check.is_lower_bound => "at least ",
+            (_, true) => "",
+        };
+        let [fact, limit] = fact_and_limit(threshold, check.unit, value, bound);
+        format!("{fact}, {} {limit}", if threshold.is_upper { "within" } else { "which meets" })
     };
 
-    let bound = if check.is_lower_bound { "at least " } else { "" };
-    let mut shown = check.unit.show_against(value, threshold.limit());
-    let mut limit = check.unit.show_exact(threshold.limit());
+    Some(match summary.rows.iter().find(|row| row.name() == check.row) {
+        _ if summary.rows.len() == 1 => capitalize(&claim),
+        _ if result.checks.len() == summary.rows.len() => format!("In every row, {claim}"),
+        Some(row) if is_single => format!("For {}, {claim}", subject(summary, row)),
+        _ => format!("In the rows with a threshold, {claim}"),
+    })
+}
+
+/// `convergence p99 is 5.40 s` and `the limit of 2 s`. `bound` goes before the value.
+fn fact_and_limit(threshold: &Threshold, unit: Unit, value: f64, bound: &str) -> [String; 2] {
+    let metric = threshold.metric();
+    let mut shown = unit.show_against(value, threshold.limit()) + metric.unit_suffix();
+    let mut limit = unit.show_exact(threshold.limit());
     if threshold.is_in_bits {
         shown += &format!(" ({})", units::bits_per_second(value));
         limit = bits(8.0 * threshold.limit());
@@ -45,11 +67,20 @@ fn violation(threshold: &Threshold, check: &Check) -> String {
     let fact = if metric.is_error_count() {
         format!("there {} {bound}{}", if value == 1.0 { "is" } else { "are" }, metric.counted(value as u64))
     } else {
-        format!("{noun} is {bound}{shown}")
+        format!("{} is {bound}{shown}", metric.noun())
     };
-    let limit = format!("the {} of {limit}", if threshold.is_upper { "limit" } else { "minimum" });
+    [fact, format!("the {} of {limit}", if threshold.is_upper { "limit" } else { "minimum" })]
+}
+
+fn violation(threshold: &Threshold, check: &Check) -> String {
+    let Some(value) = check.value else {
+        return format!("the threshold on {} fails, because nothing measured it", threshold.metric().noun());
+    };
+
+    let bound = if check.is_lower_bound { "at least " } else { "" };
+    let [fact, limit] = fact_and_limit(threshold, check.unit, value, bound);
     match (threshold.accepts(value, false), &check.missing_samples) {
-        (true, Some(missing)) => format!("{fact}, but {} fail {limit}", missing.metric.bare_noun()),
+        (true, Some(missing)) => format!("{fact}, but {} can't meet {limit}", missing.metric.bare_noun()),
         (true, None) if check.is_lower_bound => format!("{fact}, and may be above {limit}"),
         (true, None) => format!("{fact}, which is too uncertain to check against {limit}"),
         _ if value > threshold.limit() => format!("{fact}, above {limit}"),
@@ -112,6 +143,10 @@ fn names(summary: &Summary, rows: &[&Row]) -> String {
         _ if summary.is_load_test() => format!("In the steps that passed, {}", list(&variants)),
         count if count == summary.rows.len() && count > 2 => format!("The {count} rows"),
         count if count == all_of_variants => list(&variants),
+        // Each of their names is a list already.
+        count @ 2.. if summary.parameters().len() > 1 => {
+            format!("{count} of the {} rows", summary.rows.len())
+        }
         ..=MAX_NAMED_ROWS => list(&Vec::from_iter(rows.iter().map(|row| subject(summary, row)))),
         count => format!("{} and {} more rows", subject(summary, rows[0]), count - 1),
     }

@@ -7,7 +7,7 @@ use super::{
     sweeps::alternatives,
 };
 use crate::{
-    answer::{Answer, Figure, Finding, compared_metrics},
+    answer::{Answer, Figure, Finding, compared_latencies},
     layout::load,
 };
 
@@ -37,7 +37,7 @@ impl Answer<'_> {
                 units::percent(headline.changed_fraction_per_second)
             )),
             (Finding::Effect { axis, .. }, ..) if !axis.is_numeric() && self.moves_only_bandwidth() => {
-                let latencies = compared_metrics(summary).split_off(1);
+                let latencies = compared_latencies(summary);
                 let ignores_cpu = axis.is_node_setting()
                     && summary.conditions().iter().all(|cluster| !cluster.is_real_time());
                 let caveat = if ignores_cpu { ", but virtual time leaves out its CPU cost" } else { "" };

@@ -1,13 +1,13 @@
 //! Sentences about one row, or about the variants of one point.
 
 use rumormill_results::{
-    Headline, Metric, RatioMetric, Row, Statistic, Summary, metric, text::capitalize, units,
+    Headline, Metric, RatioMetric, Row, Statistic, Summary, Unit, metric, text::capitalize, units,
 };
 use rumormill_scenario::FaultKind;
 
-use super::phrases::{amount, circumstances, is_cluster_size, nodes, settings, span, subject};
+use super::phrases::{amount, circumstances, in_one_run, is_cluster_size, nodes, settings, span, subject};
 use crate::{
-    answer::{Change, Figure},
+    answer::{Change, Figure, figure::STEADY_NOISE, healthy_rows, is_clear_winner},
     layout::rows::ratio,
 };
 
@@ -39,11 +39,26 @@ pub(super) fn event(summary: &Summary, figure: &Figure<'_>) -> String {
                 amount(figure)
             )
         }
+        (metric::CONVERGENCE_P99, _) => match spike_recovery(row) {
+            Some(recovery) => format!("{}, which {recovery}", single(summary, figure)),
+            None => single(summary, figure),
+        },
         (metric::CATCH_UP, Some(traffic)) => {
             format!("{}, for {} per node", single(summary, figure), amount(&traffic))
         }
         _ => single(summary, figure),
     }
+}
+
+/// The slowest recovery from a spike of writes. Only the first run has stages.
+fn spike_recovery(row: &Row) -> Option<String> {
+    let spikes = row.stages.iter().filter(|stage| stage.is_spike && stage.metrics.count(metric::WRITES) > 0);
+    let times: Option<Vec<_>> = spikes.map(|stage| stage.metrics.exact(metric::BACKLOG_RECOVERY)).collect();
+    let outcome = match times {
+        Some(times) => format!("recovers in {}", Unit::Seconds.show(times.into_iter().reduce(f64::max)?)),
+        None => "never recovers".to_owned(),
+    };
+    Some(if row.samples.runs > 1 { format!("{outcome} in the first run") } else { outcome })
 }
 
 /// What a cluster does in the time that a metric measures.
@@ -76,7 +91,11 @@ fn gossip(strategy: &str) -> String {
 pub(super) fn full_against_delta(summary: &Summary, headline: &Headline) -> Option<String> {
     let row = summary.rows.iter().find(|row| row.variant == headline.baseline)?;
     let [subject, baseline] = [&headline.subject, &headline.baseline].map(|name| gossip(name));
-    let ratio = ratio(headline.ratio);
+    let ratio = if headline.ratio.max(headline.ratio.recip()) > STEADY_NOISE {
+        ratio(headline.ratio)
+    } else {
+        "about".to_owned()
+    };
     Some(format!("{}, {subject} sends {ratio} as much as {baseline}{}", circumstances(row), purpose(summary)))
 }
 
@@ -95,7 +114,16 @@ pub(super) fn lead(summary: &Summary, lead: &Change<'_>, traffic: Option<&Change
         Some(traffic) => format!(", with {} less {noun}", saving(traffic)),
         None => String::new(),
     };
-    format!("{}, {}{price}", circumstances(lead.to.row), lead.sentence())
+
+    let rows = healthy_rows(summary).len();
+    let name = &lead.to.row.variant;
+    let rank = match (lead.metric(), action(lead.metric())) {
+        _ if rows <= 2 || !is_clear_winner(summary, lead.to.row, lead.metric()) => String::new(),
+        (_, Some(_)) => format!(" is the fastest of {rows}: it"),
+        (metric::BANDWIDTH, _) => format!(" is the cheapest of {rows}: it"),
+        _ => String::new(),
+    };
+    format!("{name}{rank} {}{price}", lead.predicate(Some(&lead.from.row.variant)))
 }
 
 /// How much smaller the lower value is.
@@ -105,23 +133,27 @@ pub(super) fn saving(change: &Change<'_>) -> String {
 }
 
 impl Change<'_> {
-    /// Compares two variants, as in `delta sends 97.9% less than full`.
-    pub fn sentence(&self) -> String {
-        let [other, name] = [self.from, self.to].map(|figure| &figure.row.variant);
+    /// Compares two variants, as in `delta sends 97.9% less than full, but converges 2.00× later`.
+    pub fn sentence(&self, opposite: Option<&Self>) -> String {
+        let contrast = opposite.map(|other| format!(", but {}", other.predicate(None))).unwrap_or_default();
+        format!("{} {}{contrast}", self.to.row.variant, self.predicate(Some(&self.from.row.variant)))
+    }
+
+    /// What the second row does, compared with the first one, whose name may be understood.
+    fn predicate(&self, other: Option<&str>) -> String {
         let factor = ratio(self.factor());
-        match (self.metric(), action(self.metric()), self.is_rise()) {
-            (metric::BANDWIDTH, _, false) => format!("{name} sends {} less than {other}", saving(self)),
-            (metric::BANDWIDTH, _, true) => format!("{name} sends {factor} as much as {other}"),
-            (_, Some(action), false) => format!("{name} {action} {factor} sooner than {other}"),
-            (_, Some(action), true) => format!("{name} {action} {factor} later than {other}"),
+        let (claim, link) = match (self.metric(), action(self.metric()), self.is_rise()) {
+            (metric::BANDWIDTH, _, false) => (format!("sends {} less", saving(self)), "than"),
+            (metric::BANDWIDTH, _, true) => (format!("sends {factor} as much"), "as"),
+            (_, Some(action), false) => (format!("{action} {factor} sooner"), "than"),
+            (_, Some(action), true) => (format!("{action} {factor} later"), "than"),
             (metric, None, _) => {
-                format!(
-                    "{name} has a {} of {}, and {other} of {}",
-                    metric.noun(),
-                    amount(&self.to),
-                    amount(&self.from)
-                )
+                (format!("has a {} of {} vs. {}", metric.noun(), amount(&self.to), amount(&self.from)), "for")
             }
+        };
+        match other {
+            Some(other) => format!("{claim} {link} {other}"),
+            None => claim,
         }
     }
 }
@@ -129,17 +161,20 @@ impl Change<'_> {
 /// Names the rows only if they really differ.
 pub(super) fn range(summary: &Summary, extremes @ [low, high]: &[Figure<'_>; 2]) -> String {
     let noun = low.metric.noun();
+    let is_contest = low.metric.is_latency() || low.metric == summary.ratio_metric.metric();
     let are_comparable =
         extremes.iter().all(|figure| Figure::comparable(figure.row, figure.metric).is_some());
-    let claim = if Change::between(low.row, high.row, low.metric).is_some() {
+    let claim = if are_comparable && !low.is_tied_with(high) {
         let [low, high] =
             [low, high].map(|figure| format!("{} for {}", amount(figure), subject(summary, figure.row)));
         format!("{noun} ranges from {low} to {high}")
-    } else if are_comparable
-        && low.value.number > 0.0
+    } else if low.metric.is_error_count() {
+        format!("each row has {} {}", span(extremes), low.metric.bare_noun())
+    } else if is_contest
+        && low.is_tied_with(high)
         && summary.rows.iter().all(|row| row.metrics.has(low.metric))
     {
-        format!("{noun} is {}, with no clear winner", span(extremes))
+        format!("{noun} is {}, with no clear winner{}", span(extremes), in_one_run(summary))
     } else {
         format!("{noun} is {}", span(extremes))
     };

@@ -9,7 +9,9 @@ use rumormill_results::{
 use rumormill_scenario::key;
 
 use super::{
-    phrases::{amount, axis_noun, circumstances, is_cluster_size, nodes, settings, span},
+    phrases::{
+        amount, axis_noun, circumstances, in_one_run, is_cluster_size, nodes, settings, span, with_unit,
+    },
     rows::{purpose, saving},
 };
 use crate::{
@@ -18,10 +20,14 @@ use crate::{
 };
 
 pub(super) fn ratio_trend(summary: &Summary, axis: &Parameter, [first, last]: [&Row; 2]) -> Option<String> {
+    let [from, to] = [first, last].map(|row| axis.label(&row.point.value(&axis.key)));
+    let course = if is_cluster_size(axis) || axis.is_write_rate() {
+        format!("From {} to {}", axis.phrase(&first.point), axis.phrase(&last.point))
+    } else {
+        format!("As {} grows from {from} to {to}", axis_noun(axis))
+    };
     Some(format!(
-        "From {} to {}{}, full-state gossip sends {} as much as delta gossip{}",
-        axis.phrase(&first.point),
-        axis.phrase(&last.point),
+        "{course}{}, full-state gossip sends {} as much as delta gossip{}",
         settings(first, &other_parameters(summary, axis)),
         distinct([first.relative?, last.relative?].map(ratio)).join(" to "),
         purpose(summary)
@@ -38,15 +44,11 @@ pub(super) fn trend(
     let cause = if is_cluster_size(axis) {
         format!("the cluster grows from {from} to {to} nodes")
     } else {
-        format!("{} grows from {from} to {to}", axis_noun(axis))
+        format!("{} grows from {from} to {}", axis_noun(axis), with_unit(axis, &to))
     };
 
-    let moves = |change: &Change<'_>| {
-        let verb = if change.is_rise() { "rises" } else { "falls" };
-        format!("{} {verb} from {} to {}", change.metric().noun(), amount(&change.from), amount(&change.to))
-    };
-    let contrast = opposite.map(|other| format!(", while {}", moves(other))).unwrap_or_default();
-    let claim = format!("{} as {cause}{contrast}", moves(change));
+    let contrast = opposite.map(|other| format!(", while {}", movement(other))).unwrap_or_default();
+    let claim = format!("{} as {cause}{contrast}", movement(change));
 
     let row = change.from.row;
     let others = other_parameters(summary, axis);
@@ -55,6 +57,12 @@ pub(super) fn trend(
     } else {
         format!("For {}{}, {claim}", row.variant, settings(row, &others))
     }
+}
+
+/// `bandwidth rises from 1 kB/s to 2 kB/s`.
+pub(super) fn movement(change: &Change<'_>) -> String {
+    let verb = if change.is_rise() { "rises" } else { "falls" };
+    format!("{} {verb} from {} to {}", change.metric().noun(), amount(&change.from), amount(&change.to))
 }
 
 pub(super) fn choice(
@@ -89,11 +97,12 @@ pub(super) fn choice(
     } else {
         format!("At {}", nodes(row))
     };
-    format!(
-        "{place}{}, switching {} from {from} to {to} {effect}{contrast}",
-        settings(row, &others),
-        axis_noun(axis)
-    )
+    let switch = match (from.parse(), to.parse()) {
+        (Ok(false), Ok(true)) => format!("turning on {}", axis_noun(axis)),
+        (Ok(true), Ok(false)) => format!("turning off {}", axis_noun(axis)),
+        _ => format!("switching {} from {from} to {to}", axis_noun(axis)),
+    };
+    format!("{place}{}, {switch} {effect}{contrast}", settings(row, &others))
 }
 
 fn size(change: &Change<'_>) -> String {
@@ -126,10 +135,12 @@ pub(super) fn no_effect(
     }
 
     let causes = list(&Vec::from_iter(parameters.iter().map(axis_noun)));
+    let claim =
+        format!("Varying {causes} has no clear effect on {}{}", alternatives(metrics), in_one_run(summary));
     if metrics.len() == 1 && parameters.len() == 1 && !summary.has_variants() {
-        format!("Varying {causes} has no clear effect on {}, which is {}", low.metric.noun(), span(extremes))
+        format!("{claim}: it is {}", span(extremes))
     } else {
-        format!("Varying {causes} has no clear effect on {}", alternatives(metrics))
+        claim
     }
 }
 

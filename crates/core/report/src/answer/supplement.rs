@@ -1,0 +1,124 @@
+//! Chooses a second statement, for what the finding alone would seem to deny or forget.
+
+use rumormill_results::{Check, Metric, Parameter, Row, Summary, ThresholdResult, metric};
+
+use super::{Change, Figure, Finding, comparison, event, healthy_rows, sweep};
+
+/// The tail deserves a mention if it changes this many times as much as the finding's metric.
+const NOTABLE_TAIL_FACTOR: f64 = 2.0;
+
+/// What a title adds to its finding.
+#[derive(Debug)]
+pub enum Supplement<'a> {
+    /// What became of the checks after the first that failed.
+    OtherFailures,
+    /// The user's only threshold has passed, and this check came closest to its limit.
+    PassedThreshold(&'a ThresholdResult, &'a Check),
+    /// This many thresholds have all passed.
+    PassedThresholds(usize),
+    /// The lowest and the highest time that the variants need for the event.
+    Timing([Figure<'a>; 2]),
+    /// The variants tie on the event, but one beats another in something else. See [`Finding::Lead`].
+    Lead(Change<'a>, Option<Change<'a>>),
+    /// What a numeric parameter changes, if the finding is only about traffic.
+    Trend(Parameter, Change<'a>),
+    /// The p99 of the finding's rows, which changes far more.
+    Tail(Change<'a>),
+    /// The rows that clearly have the lowest value at their point of the parameter.
+    Winners {
+        /// The parameter.
+        axis: Parameter,
+        /// At most one per point.
+        figures: Vec<Figure<'a>>,
+    },
+    /// The faults could have got a live node declared dead, but didn't in any row.
+    NoFalsePositives,
+}
+
+/// Applies the first rule that fits.
+pub(super) fn find<'a>(summary: &'a Summary, finding: &Finding<'a>) -> Option<Supplement<'a>> {
+    match finding {
+        Finding::FailedThreshold(..) => Some(Supplement::OtherFailures),
+        Finding::Ratio(_) | Finding::Lead { .. } => {
+            passed_thresholds(summary, finding).or_else(|| timing(summary, finding))
+        }
+        Finding::Range(_) => passed_thresholds(summary, finding).or_else(|| {
+            comparison::best_lead(summary).map(|(lead, traffic)| Supplement::Lead(lead, traffic))
+        }),
+        Finding::RatioTrend(axis, _) if !sweep::is_scale(axis) => {
+            passed_thresholds(summary, finding).or_else(|| trend(summary, axis))
+        }
+        Finding::Effect { axis, change, .. } => passed_thresholds(summary, finding)
+            .or_else(|| winners(summary, axis, change.from.row, change.metric()))
+            .or_else(|| tail(change)),
+        Finding::NoEffect { .. } => passed_thresholds(summary, finding)
+            .or_else(|| summary.parameters().iter().find_map(|axis| trend(summary, axis)))
+            .or_else(|| no_false_positives(summary)),
+        Finding::RatioTrend(..) | Finding::Event(_) | Finding::Single(_) => {
+            passed_thresholds(summary, finding)
+        }
+        Finding::Incomplete
+        | Finding::Conclusion(_)
+        | Finding::SustainedRates
+        | Finding::BestSetting { .. }
+        | Finding::NoSetting
+        | Finding::Unhealthy
+        | Finding::Description => None,
+    }
+}
+
+/// A threshold is a question too, unless the finding already has its metric.
+fn passed_thresholds<'a>(summary: &'a Summary, finding: &Finding<'_>) -> Option<Supplement<'a>> {
+    let result = match &summary.thresholds[..] {
+        [] => return None,
+        [only] => only,
+        several => return Some(Supplement::PassedThresholds(several.len())),
+    };
+
+    let threshold = result.parsed().filter(|threshold| !threshold.is_change())?;
+    if finding.metrics(summary).contains(&threshold.metric()) {
+        return None;
+    }
+    let distance = |check: &Check| (check.value.unwrap_or(0.0) - threshold.limit()).abs();
+    let closest = result.checks.iter().min_by(|left, right| distance(left).total_cmp(&distance(right)))?;
+    Some(Supplement::PassedThreshold(result, closest))
+}
+
+fn timing<'a>(summary: &'a Summary, finding: &Finding<'_>) -> Option<Supplement<'a>> {
+    let metric = event::metric(summary).filter(|metric| !finding.metrics(summary).contains(metric))?;
+    Figure::extremes(healthy_rows(summary), metric).map(Supplement::Timing)
+}
+
+fn trend<'a>(summary: &'a Summary, axis: &Parameter) -> Option<Supplement<'a>> {
+    let change = sweep::effect(summary, axis, &super::compared_latencies(summary))?;
+    axis.is_numeric().then(|| Supplement::Trend(axis.clone(), change))
+}
+
+fn tail<'a>(change: &Change<'a>) -> Option<Supplement<'a>> {
+    let tail = Change::between(change.from.row, change.to.row, metric::CONVERGENCE_P99)?;
+    (tail.factor() > NOTABLE_TAIL_FACTOR * change.factor()).then_some(Supplement::Tail(tail))
+}
+
+/// The best variant at each point of the series that `row` is in.
+fn winners<'a>(summary: &'a Summary, axis: &Parameter, row: &Row, metric: Metric) -> Option<Supplement<'a>> {
+    if !axis.is_numeric() || !summary.has_variants() {
+        return None;
+    }
+
+    let mut figures = Vec::new();
+    let own = sweep::series(summary, axis).into_iter().find(|rows| rows.contains(&row))?;
+    for point in own.iter().map(|row| &row.point) {
+        let rivals: Vec<_> = summary.rows.iter().filter(|other| other.point.agrees_with(point)).collect();
+        let Some([best, _]) = Figure::extremes(rivals.iter().copied(), metric) else { continue };
+        let beaten = rivals.iter().filter(|other| Change::between(best.row, other, metric).is_some()).count();
+        if beaten > 0 && beaten == rivals.len() - 1 {
+            figures.push(best);
+        }
+    }
+    (!figures.is_empty()).then(|| Supplement::Winners { axis: axis.clone(), figures })
+}
+
+fn no_false_positives(summary: &Summary) -> Option<Supplement<'_>> {
+    let has_none = summary.rows.iter().all(|row| row.metrics.exact(metric::FALSE_POSITIVES) == Some(0.0));
+    (has_none && event::disturbs_probes(summary)).then_some(Supplement::NoFalsePositives)
+}

@@ -1,0 +1,71 @@
+//! The sentences that follow a finding.
+
+use rumormill_results::{
+    Conditions, Metric, Parameter, RatioMetric, Summary,
+    format::{distinct, time},
+    metric,
+    text::{capitalize, list},
+};
+
+use super::{
+    phrases::{axis_values, span},
+    problems, rows, sweeps,
+};
+use crate::answer::{Figure, Supplement};
+
+/// Less idle time than this fraction of the measured phase hardly changes the bandwidth.
+const NOTABLE_IDLE_FRACTION: f64 = 0.1;
+
+pub(super) fn sentence(summary: &Summary, supplement: &Supplement<'_>) -> Option<String> {
+    Some(match supplement {
+        Supplement::OtherFailures => problems::other_failures(summary)?,
+        Supplement::PassedThreshold(result, check) => problems::passed_threshold(summary, result, check)?,
+        Supplement::PassedThresholds(2) => "Both thresholds pass".to_owned(),
+        Supplement::PassedThresholds(count) => format!("All {count} thresholds pass"),
+        Supplement::Timing(extremes) => {
+            capitalize(&format!("{} is {}", extremes[0].metric.noun(), span(extremes)))
+        }
+        Supplement::Lead(lead, traffic) => rows::lead(summary, lead, traffic.as_ref()),
+        Supplement::Trend(axis, change) => sweeps::trend(summary, axis, change, None),
+        Supplement::Tail(change) => capitalize(&sweeps::movement(change)),
+        Supplement::Winners { axis, figures } => winners(axis, figures),
+        Supplement::NoFalsePositives => "No row has a false positive".to_owned(),
+    })
+}
+
+fn winners(axis: &Parameter, figures: &[Figure<'_>]) -> String {
+    let noun = figures[0].metric.noun();
+    let variants = distinct(figures.iter().map(|figure| &figure.row.variant));
+    if let [only] = variants[..]
+        && figures.len() == axis.values.len()
+    {
+        return format!("{only} has the lowest {noun} throughout");
+    }
+
+    let wins = variants.iter().map(|&variant| {
+        let own = figures.iter().filter(|figure| figure.row.variant == *variant);
+        let labels: Vec<_> = own.map(|figure| axis.label(&figure.row.point.value(&axis.key))).collect();
+        format!("for {variant} at {}", axis_values(axis, &list(&labels)))
+    });
+    capitalize(&format!("{noun} is lowest {}", Vec::from_iter(wins).join(", and ")))
+}
+
+/// What a trace leaves out of a ratio of traffic.
+pub(super) fn missing_snapshot(summary: &Summary) -> Option<String> {
+    let mut traces = summary.conditions().into_iter().filter_map(|cluster| cluster.trace);
+    traces
+        .any(|trace| trace.lacks_snapshot)
+        .then(|| "That counts only the keys that the trace wrote".to_owned())
+}
+
+/// Says that the mean bandwidth is diluted by the time after a trace's end.
+pub(super) fn idle_end(summary: &Summary, metrics: &[Metric]) -> Option<String> {
+    let is_notable =
+        |cluster: &&Conditions| cluster.idle_seconds() > NOTABLE_IDLE_FRACTION * cluster.measured_seconds;
+    let longest =
+        summary.conditions().into_iter().filter(is_notable).map(Conditions::idle_seconds).reduce(f64::max)?;
+    let is_about_bandwidth =
+        summary.ratio_metric == RatioMetric::Bandwidth && metrics.contains(&metric::BANDWIDTH);
+    is_about_bandwidth
+        .then(|| format!("That includes {} without writes after the trace's end", time(longest)))
+}
