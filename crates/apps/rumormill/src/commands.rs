@@ -5,7 +5,7 @@ mod check;
 mod compare;
 mod diff;
 mod epidemic;
-pub(crate) mod help;
+mod help;
 mod hunt;
 mod keys;
 mod load;
@@ -26,6 +26,7 @@ use crate::{
     backends::programs,
     cases::CaseOptions,
     exit_code::SUCCESS,
+    invocation,
     terminal::{interruption, log, output},
 };
 
@@ -255,7 +256,8 @@ enum Request {
 /// Parses a command line, including the program name.
 fn read(line: &[OsString], registry: &Registry) -> Result<Request, Error> {
     let mut parser = help::decorate(Arguments::command(), registry);
-    let matches = parser.try_get_matches_from_mut(line);
+    let matches =
+        parser.try_get_matches_from_mut(line).inspect(|matches| invocation::record(&parser, matches));
 
     match matches.and_then(|matches| Arguments::from_arg_matches(&matches)) {
         Ok(arguments) => Ok(Request::Work(Box::new(arguments))),

@@ -1,15 +1,20 @@
 //! The start time, command line and machine of this process, for the results that it saves.
 
-use std::{env, ffi::OsString, time::SystemTime};
+use std::{env, sync::OnceLock, time::SystemTime};
 
-use clap::{Arg, ArgMatches, CommandFactory, parser::ValueSource};
+use clap::{Arg, ArgMatches, Command, parser::ValueSource};
 use rumormill_coordinator::environment;
 use rumormill_results::{Environment, Invocation, command_line};
 
-use crate::commands::{Arguments, help::is_output};
+static ARGUMENTS: OnceLock<Vec<String>> = OnceLock::new();
+
+/// Remembers the command line of this process, once it has been parsed.
+pub(crate) fn record(parser: &Command, matches: &ArgMatches) {
+    ARGUMENTS.get_or_init(|| experiment_arguments(parser, matches).unwrap_or_default());
+}
 
 pub(crate) fn current() -> Invocation {
-    let arguments = experiment_arguments(env::args_os()).unwrap_or_default();
+    let arguments = ARGUMENTS.get().cloned().unwrap_or_default();
     Invocation {
         started_at: humantime::format_rfc3339_seconds(SystemTime::now()).to_string(),
         command: command_line(&arguments, &env::current_dir().unwrap_or_else(|_| ".".into())),
@@ -18,10 +23,26 @@ pub(crate) fn current() -> Invocation {
     }
 }
 
-/// The subcommand and the arguments that define the experiment, or `None` if the command line is invalid.
-fn experiment_arguments(line: impl IntoIterator<Item = OsString>) -> Option<Vec<String>> {
-    let mut parser = Arguments::command();
-    let matches = parser.try_get_matches_from_mut(line).ok()?;
+/// Whether an option only decides where the result goes and what is printed.
+pub(crate) fn is_output(option: &Arg) -> bool {
+    const IDS: [&str; 11] = [
+        "junit",
+        "out",
+        "json",
+        "markdown",
+        "schema",
+        "quiet",
+        "all_metrics",
+        "overwrite",
+        "resume",
+        "print",
+        "watch",
+    ];
+    IDS.contains(&option.get_id().as_str())
+}
+
+/// The subcommand and the arguments that define the experiment.
+fn experiment_arguments(parser: &Command, matches: &ArgMatches) -> Option<Vec<String>> {
     let (name, matches) = matches.subcommand()?;
 
     let mut options: Vec<_> = parser.find_subcommand(name)?.get_arguments().collect();
@@ -56,13 +77,18 @@ fn words(option: &Arg, matches: &ArgMatches) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
+    use clap::CommandFactory;
+
     use super::*;
+    use crate::commands::Arguments;
 
     #[test]
     fn output_options_are_omitted() {
         let line =
             "rumormill -v run -qo out a.toml -n10 --sync full,delta --watch --force --set=a=1 --set b=2";
-        let arguments = experiment_arguments(line.split(' ').map(OsString::from)).expect("a valid line");
+        let mut parser = Arguments::command();
+        let matches = parser.try_get_matches_from_mut(line.split(' ')).expect("a valid line");
+        let arguments = experiment_arguments(&parser, &matches).expect("a subcommand");
         assert_eq!(
             arguments.join(" "),
             "run a.toml --nodes 10 --sync full,delta --force --set a=1 --set b=2"

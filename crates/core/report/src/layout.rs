@@ -15,10 +15,7 @@ use rumormill_results::{Histograms, Invocation, Report, Status, ThresholdResult,
 
 use crate::Answer;
 
-pub(crate) use self::{
-    conditions::cluster_sizes,
-    table::{Priority, TableRow},
-};
+pub(crate) use self::table::{Priority, TableRow};
 pub use self::{
     conditions::describe_clusters,
     table::{Cell, Interval, Table, Tone},

@@ -13,6 +13,7 @@ pub mod chart;
 mod distribution;
 pub mod export;
 mod files;
+mod format;
 pub mod html;
 pub mod layout;
 mod scale;

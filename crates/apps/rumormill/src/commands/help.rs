@@ -11,7 +11,7 @@ use rumormill_report::MAIN_HISTOGRAMS;
 use rumormill_results::text::paragraph;
 use rumormill_scenario::{presets, topologies};
 
-use crate::{backends::programs, terminal::output};
+use crate::{backends::programs, invocation::is_output, terminal::output};
 
 /// How far clap indents option descriptions in `--help`.
 const INDENT_COLUMNS: usize = 10;
@@ -39,24 +39,6 @@ fn with_heading(option: Arg) -> Arg {
         _ => return option,
     };
     option.help_heading(heading)
-}
-
-/// Whether an option only decides where the result goes and what is printed.
-pub(crate) fn is_output(option: &Arg) -> bool {
-    const IDS: [&str; 11] = [
-        "junit",
-        "out",
-        "json",
-        "markdown",
-        "schema",
-        "quiet",
-        "all_metrics",
-        "overwrite",
-        "resume",
-        "print",
-        "watch",
-    ];
-    IDS.contains(&option.get_id().as_str())
 }
 
 /// Appends the possible values to an option's `--help` text. `-h` keeps one line per option.

@@ -49,6 +49,11 @@ fn an_answer_quotes_its_rows_and_ranks_only_beyond_the_noise() {
             Some(Supplement::Winners { figures, .. }) => {
                 figures.iter().try_for_each(|figure| is_the_lowest(&summary, figure))?;
             }
+            Some(Supplement::Timing(extremes)) => {
+                for figure in extremes {
+                    prop_assert!(title.contains(&figure.metric.unit.show(number(figure))), "{title}");
+                }
+            }
             _ => {}
         }
         is_faithful(&answer.finding, &title)

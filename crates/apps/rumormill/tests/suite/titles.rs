@@ -11,7 +11,7 @@ use crate::{
     support::{REPOSITORY, assert_snapshot, command, mask_numbers, normalized_stdout, output, summary},
 };
 
-const COMMANDS: [&str; 33] = [
+const COMMANDS: [&str; 36] = [
     "run -n 30 --threshold convergence-p99<2s",
     "run -n 20 --rate 200 --value-size 1kB --values random --set network.rate=100kbit -d 10s",
     "compare -n 30 --protocol rumormill,memberlist,foca",
@@ -37,6 +37,9 @@ const COMMANDS: [&str; 33] = [
     "run -n 30 --topology three-zones --set node.zone_aware=false,true",
     "run -n 20 --protocol foca --set node.suspicion_mult=2,4 --threshold detection<1s",
     "run -n 20 --set node.protocol_period=1s,2s,4s,8s --threshold convergence<10s",
+    "run -n 20 --sync full --set node.compression=none,zstd --values json,random",
+    "run -n 20 --preset crash --loss 0,25%",
+    "run -n 10,20,40 --sync full --threshold bandwidth<15kB/s",
     "run examples/spike.toml",
     "compare -n 20 --latency 1ms,200ms",
     "compare -n 20 --sync delta,delta-push --rate 1,20,200",

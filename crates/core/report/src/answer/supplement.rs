@@ -1,6 +1,6 @@
 //! Chooses a second statement, for what the finding alone would seem to deny or forget.
 
-use rumormill_results::{Check, Metric, Parameter, Row, Summary, ThresholdResult, metric};
+use rumormill_results::{Check, Metric, Parameter, Row, Status, Summary, ThresholdResult, metric};
 
 use super::{Change, Figure, Finding, comparison, event, healthy_rows, sweep};
 
@@ -12,11 +12,13 @@ const NOTABLE_TAIL_FACTOR: f64 = 2.0;
 pub enum Supplement<'a> {
     /// What became of the checks after the first that failed.
     OtherFailures,
+    /// This many rows of a search for settings pass.
+    PassingSettings(usize),
     /// The user's only threshold has passed, and this check came closest to its limit.
     PassedThreshold(&'a ThresholdResult, &'a Check),
     /// This many thresholds have all passed.
     PassedThresholds(usize),
-    /// The lowest and the highest time that the variants need for the event.
+    /// The lowest and the highest time that the rows need for the event.
     Timing([Figure<'a>; 2]),
     /// The variants tie on the event, but one beats another in something else. See [`Finding::Lead`].
     Lead(Change<'a>, Option<Change<'a>>),
@@ -31,6 +33,8 @@ pub enum Supplement<'a> {
         /// At most one per point.
         figures: Vec<Figure<'a>>,
     },
+    /// The finding's change vanishes at the other parameters' values in this row.
+    NoEffectAt(Parameter, &'a Row),
     /// The faults could have got a live node declared dead, but didn't in any row.
     NoFalsePositives,
 }
@@ -39,6 +43,9 @@ pub enum Supplement<'a> {
 pub(super) fn find<'a>(summary: &'a Summary, finding: &Finding<'a>) -> Option<Supplement<'a>> {
     match finding {
         Finding::FailedThreshold(..) => Some(Supplement::OtherFailures),
+        Finding::BestSetting { .. } => Some(Supplement::PassingSettings(
+            summary.rows.iter().filter(|row| row.status == Status::Pass).count(),
+        )),
         Finding::Ratio(_) | Finding::Lead { .. } => {
             passed_thresholds(summary, finding).or_else(|| timing(summary, finding))
         }
@@ -50,7 +57,9 @@ pub(super) fn find<'a>(summary: &'a Summary, finding: &Finding<'a>) -> Option<Su
         }
         Finding::Effect { axis, change, .. } => passed_thresholds(summary, finding)
             .or_else(|| winners(summary, axis, change.from.row, change.metric()))
-            .or_else(|| tail(change)),
+            .or_else(|| no_effect_elsewhere(summary, axis, change))
+            .or_else(|| tail(change))
+            .or_else(|| timing(summary, finding)),
         Finding::NoEffect { .. } => passed_thresholds(summary, finding)
             .or_else(|| summary.parameters().iter().find_map(|axis| trend(summary, axis)))
             .or_else(|| no_false_positives(summary)),
@@ -60,7 +69,6 @@ pub(super) fn find<'a>(summary: &'a Summary, finding: &Finding<'a>) -> Option<Su
         Finding::Incomplete
         | Finding::Conclusion(_)
         | Finding::SustainedRates
-        | Finding::BestSetting { .. }
         | Finding::NoSetting
         | Finding::Unhealthy
         | Finding::Description => None,
@@ -116,6 +124,24 @@ fn winners<'a>(summary: &'a Summary, axis: &Parameter, row: &Row, metric: Metric
         }
     }
     (!figures.is_empty()).then(|| Supplement::Winners { axis: axis.clone(), figures })
+}
+
+/// Looks for the same two values of the parameter in another series of the same variant.
+fn no_effect_elsewhere<'a>(
+    summary: &'a Summary,
+    axis: &Parameter,
+    change: &Change<'a>,
+) -> Option<Supplement<'a>> {
+    sweep::series(summary, axis).into_iter().find_map(|rows| {
+        let [from, to] = [change.from, change.to].map(|own| {
+            let value = own.row.point.value(&axis.key);
+            let twin = rows
+                .iter()
+                .find(|row| row.variant == own.row.variant && row.point.value(&axis.key) == value)?;
+            Figure::of(twin, own.metric)
+        });
+        from?.is_tied_with(&to?).then_some(Supplement::NoEffectAt(axis.clone(), from?.row))
+    })
 }
 
 fn no_false_positives(summary: &Summary) -> Option<Supplement<'_>> {

@@ -1,5 +1,6 @@
 //! The sentences of an answer. Each one names its own subject, so that they can follow each other in any order.
 
+mod load;
 mod phrases;
 mod problems;
 mod remark;
@@ -11,7 +12,7 @@ use rumormill_results::{Conditions, Parameter, Row, Status, Summary, format::dis
 
 use self::phrases::{amount, circumstances};
 use super::{Answer, Figure, Finding};
-use crate::layout::{cluster_sizes, load};
+use crate::format::cluster_sizes;
 
 /// The scenario names that a command gets by default, and that say nothing.
 const DEFAULT_NAMES: [&str; 4] = ["compare", "diff", "load", "run"];

@@ -13,7 +13,8 @@ use super::{
 use crate::{
     answer::{Answer, is_clear_winner},
     distribution::{bins, shared_scale},
-    layout::{Cell, rows::ratio, with_warning_markers},
+    format::ratio,
+    layout::{Cell, with_warning_markers},
     scale::Scale,
 };
 

@@ -12,6 +12,7 @@ use rumormill_results::{
 use rumormill_scenario::{MAX_REAL_FULL_STATE_NODES, PRESET_AGE, PlannedFault, Setting, key, presets};
 
 use super::{Fact, load};
+use crate::format::{cluster_sizes, range};
 
 /// Further settings are only counted, since the scenario file lists them all.
 const MAX_SETTINGS: usize = 6;
@@ -171,11 +172,6 @@ pub(super) fn brief(summary: &Summary) -> String {
     let models = clusters.iter().filter_map(|cluster| cluster.model_of.as_ref());
     parts.extend(distinct(models).iter().map(|original| format!("model of {original}")));
     format!("{} {}.", setting(summary), capitalize(&parts.join("; ")))
-}
-
-pub(crate) fn cluster_sizes(clusters: &[&Conditions]) -> Option<String> {
-    let sizes = clusters.iter().flat_map(|cluster| cluster.size_range.unwrap_or([cluster.nodes; 2]));
-    range(sizes.map(|nodes| nodes as f64), short_number)
 }
 
 /// An adjective for the nodes, and how their figures come about.
@@ -442,13 +438,6 @@ fn counted(counts: impl Iterator<Item = u64> + Clone, singular: &str, plural: &s
     let noun = if counts.clone().all(|count| count == 1) { singular } else { plural };
     let counts = nonzero_range(counts.map(|count| count as f64), |count| units::count(count as u64))?;
     Some(format!("{counts} {noun}"))
-}
-
-/// The smallest and the largest value, or only one if they look the same.
-fn range(values: impl Iterator<Item = f64> + Clone, show: fn(f64) -> String) -> Option<String> {
-    let low = show(values.clone().reduce(f64::min)?);
-    let high = show(values.reduce(f64::max)?);
-    Some(if low == high { low } else { format!("{low} to {high}") })
 }
 
 fn nonzero_range(values: impl Iterator<Item = f64> + Clone, show: fn(f64) -> String) -> Option<String> {

@@ -1,17 +1,12 @@
-//! The tables and the answer of a load test.
+//! The tables of a load test.
 
 use rumormill_results::{
-    Bottleneck, LimitCause, LoadResult, Status, Summary,
+    Status, Summary,
     format::{distinct, time, write_rate, writes_per_second},
-    metric,
-    text::list,
-    units,
+    metric, units,
 };
 
 use super::{Block, Cell, Detail, Fact, Priority, Table, Tone};
-
-/// With more tests, a title names only the extremes.
-const MAX_NAMED_TESTS: usize = 3;
 
 /// Several tests are compared in one table, and list their steps only on request.
 pub(super) fn blocks(summary: &Summary, detail: Detail) -> Vec<Block> {
@@ -24,7 +19,7 @@ pub(super) fn blocks(summary: &Summary, detail: Detail) -> Vec<Block> {
     let causes = summary
         .load_tests()
         .iter()
-        .filter_map(|test| Some(Fact::new(test.name(), format!("bottleneck: {}", bottleneck(test)?))));
+        .filter_map(|test| Some(Fact::new(test.name(), format!("bottleneck: {}", test.show_bottleneck()?))));
     let mut blocks = vec![Block::Table(table(summary)), Block::Facts(causes.collect())];
     if detail == Detail::AllMetrics {
         blocks.extend(all_steps(summary));
@@ -122,67 +117,4 @@ pub(super) fn criteria(summary: &Summary) -> String {
     });
     let own = summary.load_tests().iter().flat_map(|test| test.step_thresholds.iter().cloned());
     distinct(limits.chain(own).chain(["no backlog grows".to_owned()])).join(", ")
-}
-
-/// The title, if the tests have rates that can be taken at face value.
-pub(crate) fn answer(summary: &Summary, nodes: &str) -> Option<String> {
-    match summary.load_tests() {
-        all if all.iter().all(|test| test.sustained == 0.0) => {
-            Some(format!("No write rate passes on {nodes} nodes"))
-        }
-        all if all.iter().any(|test| test.sustained > 0.0 && !test.is_comparable) => None,
-        [test] => {
-            let limit = match (&test.cause, test.limited_by) {
-                (Some(LimitCause::Resource { resource, .. }), _) => format!(", limited by the {resource}"),
-                (_, Bottleneck::None | Bottleneck::Unknown) => String::new(),
-                (_, other) => format!(", limited by the {other}"),
-            };
-            let duration = time(summary.reported_step(test)?.cluster()?.measured_seconds);
-            Some(format!("{nodes} nodes sustain {} for {duration}{limit}", sustained(test)))
-        }
-        all => {
-            let parameters = summary.parameters();
-            let name = |test: &LoadResult| {
-                let settings = Vec::from_iter(parameters.iter().map(|axis| axis.phrase(&test.point)));
-                let with = if settings.is_empty() { "" } else { " with " };
-                format!("{}{with}{}", test.variant, list(&settings))
-            };
-            if all.len() <= MAX_NAMED_TESTS && parameters.len() <= 1 {
-                let claims = all.iter().map(|test| match test.sustained {
-                    0.0 => format!("no rate passes for {}", name(test)),
-                    _ => format!("{} sustains {}", name(test), sustained(test)),
-                });
-                return Some(format!("At {nodes} nodes, {}", list(&Vec::from_iter(claims))));
-            }
-
-            let by_rate =
-                |left: &&LoadResult, right: &&LoadResult| left.sustained.total_cmp(&right.sustained);
-            let [low, high] = [all.iter().min_by(by_rate)?, all.iter().max_by(by_rate)?];
-            let [low, high] = [low, high].map(|test| format!("{} for {}", sustained(test), name(test)));
-            Some(format!("The {} tests range from {low} to {high}", all.len()))
-        }
-    }
-}
-
-fn sustained(test: &LoadResult) -> String {
-    if test.sustained == 0.0 {
-        return "no passing rate".to_owned();
-    }
-    let bound = if test.is_lower_bound() { "at least " } else { "" };
-    format!("{bound}{}", writes_per_second(test.sustained))
-}
-
-/// The margin and the bottleneck of a single test.
-pub(crate) fn remark(test: &LoadResult) -> Option<String> {
-    let mut text = format!("Bottleneck of {}: {}.", test.variant, bottleneck(test)?);
-    if test.confirmed && test.highest_passing > test.sustained {
-        let highest = writes_per_second(test.highest_passing);
-        text += &format!(" The sustained rate leaves a margin below {highest}, the highest that passed.");
-    }
-    Some(text)
-}
-
-fn bottleneck(test: &LoadResult) -> Option<String> {
-    let cause = test.cause.as_ref().map_or("none up to --max-rate".to_owned(), LimitCause::to_string);
-    test.status.is_valid().then_some(cause)
 }

@@ -1,9 +1,9 @@
 //! The table of a comparison or a sweep, with one line per row.
 
-use rumormill_results::{Conditions, Metric, Point, Row, Status, Summary, format::distinct, metric, units};
+use rumormill_results::{Conditions, Metric, Point, Row, Status, Summary, format::distinct, metric};
 
 use super::{Cell, Priority, Table, Tone, with_warning_markers};
-use crate::{Answer, MAIN_HISTOGRAMS};
+use crate::{Answer, MAIN_HISTOGRAMS, format::ratio};
 
 impl Table {
     /// Starts a table of variants at sweep points, with the columns that tell them apart.
@@ -86,15 +86,4 @@ pub(crate) fn table(answer: &Answer<'_>, rows: &[&Row], metrics: &[Metric]) -> T
         line.is_best = summary.is_cheapest(row);
     }
     table
-}
-
-/// Three significant digits, however small the ratio is.
-pub(crate) fn ratio(ratio: f64) -> String {
-    if ratio > 0.0 && ratio < 0.1 {
-        format!("{ratio:.*}×", (2.0 - ratio.log10().floor()).min(9.0) as usize)
-    } else if ratio < 1_000.0 {
-        units::significant(ratio) + "×"
-    } else {
-        units::count(ratio.round() as u64) + "×"
-    }
 }

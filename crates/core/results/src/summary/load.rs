@@ -140,6 +140,12 @@ impl LoadResult {
             )
     }
 
+    /// What limits the rate, or `None` if the test is invalid.
+    pub fn show_bottleneck(&self) -> Option<String> {
+        let cause = self.cause.as_ref().map_or("none up to --max-rate".to_owned(), LimitCause::to_string);
+        self.status.is_valid().then_some(cause)
+    }
+
     /// The sustained rate without its unit, with `≥` before a lower bound.
     pub fn show_sustained(&self) -> String {
         let bound = if self.sustained > 0.0 && self.is_lower_bound() { "≥ " } else { "" };

@@ -5,7 +5,7 @@ use rumormill_scenario::{FaultKind, key};
 
 use crate::{
     answer::{Figure, event},
-    layout::cluster_sizes,
+    format::cluster_sizes,
 };
 
 /// More kinds of events are only counted.

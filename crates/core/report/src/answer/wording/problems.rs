@@ -97,6 +97,9 @@ pub(super) fn other_failures(summary: &Summary) -> Option<String> {
     let are_all_checked = summary.rows.iter().all(|row| row.status != Status::Ok && row.step.is_none());
 
     match passing[..] {
+        [_, _, ..] if others == 0 && are_all_checked => {
+            Some(format!("The other {} rows pass", passing.len()))
+        }
         _ if others == 0 => None,
         [only] if are_all_checked => Some(format!("Only {} passes", subject(summary, only))),
         _ => Some(pluralize(others, "more check fails", "more checks fail")),

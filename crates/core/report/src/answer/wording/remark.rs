@@ -3,13 +3,11 @@
 use rumormill_results::{Row, format::write_rate, metric, units};
 
 use super::{
+    load,
     phrases::{amount, axis_noun},
     sweeps::alternatives,
 };
-use crate::{
-    answer::{Answer, Figure, Finding, compared_latencies},
-    layout::load,
-};
+use crate::answer::{Answer, Figure, Finding, compared_latencies};
 
 /// Fewer superseded or late writes than this fraction aren't worth mentioning.
 const NOTICEABLE_FRACTION: f64 = 0.05;

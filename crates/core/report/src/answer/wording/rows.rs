@@ -8,7 +8,7 @@ use rumormill_scenario::FaultKind;
 use super::phrases::{amount, circumstances, in_one_run, is_cluster_size, nodes, settings, span, subject};
 use crate::{
     answer::{Change, Figure, figure::STEADY_NOISE, healthy_rows, is_clear_winner},
-    layout::rows::ratio,
+    format::ratio,
 };
 
 /// A larger saving would round to 100%.
@@ -123,7 +123,11 @@ pub(super) fn lead(summary: &Summary, lead: &Change<'_>, traffic: Option<&Change
         (metric::BANDWIDTH, _) => format!(" is the cheapest of {rows}: it"),
         _ => String::new(),
     };
-    format!("{name}{rank} {}{price}", lead.predicate(Some(&lead.from.row.variant)))
+    let mut other = lead.from.row.variant.clone();
+    if rows > 2 && is_clear_winner(summary, lead.from.row, summary.ratio_metric.metric()) {
+        other += " (the cheapest)";
+    }
+    format!("{name}{rank} {}{price}", lead.predicate(Some(&other)))
 }
 
 /// How much smaller the lower value is.
@@ -158,25 +162,27 @@ impl Change<'_> {
     }
 }
 
-/// Names the rows only if they really differ.
 pub(super) fn range(summary: &Summary, extremes @ [low, high]: &[Figure<'_>; 2]) -> String {
-    let noun = low.metric.noun();
     let is_contest = low.metric.is_latency() || low.metric == summary.ratio_metric.metric();
+    let mut claim = spread(summary, extremes);
+    if is_contest && low.is_tied_with(high) && summary.rows.iter().all(|row| row.metrics.has(low.metric)) {
+        claim += &format!(", with no clear winner{}", in_one_run(summary));
+    }
+    if summary.is_sweep() { capitalize(&claim) } else { format!("{}, {claim}", circumstances(low.row)) }
+}
+
+/// The lowest and the highest value. Names their rows only if they really differ.
+pub(super) fn spread(summary: &Summary, extremes @ [low, high]: &[Figure<'_>; 2]) -> String {
+    let noun = low.metric.noun();
     let are_comparable =
         extremes.iter().all(|figure| Figure::comparable(figure.row, figure.metric).is_some());
-    let claim = if are_comparable && !low.is_tied_with(high) {
+    if are_comparable && !low.is_tied_with(high) {
         let [low, high] =
             [low, high].map(|figure| format!("{} for {}", amount(figure), subject(summary, figure.row)));
         format!("{noun} ranges from {low} to {high}")
     } else if low.metric.is_error_count() {
         format!("each row has {} {}", span(extremes), low.metric.bare_noun())
-    } else if is_contest
-        && low.is_tied_with(high)
-        && summary.rows.iter().all(|row| row.metrics.has(low.metric))
-    {
-        format!("{noun} is {}, with no clear winner{}", span(extremes), in_one_run(summary))
     } else {
         format!("{noun} is {}", span(extremes))
-    };
-    if summary.is_sweep() { capitalize(&claim) } else { format!("{}, {claim}", circumstances(low.row)) }
+    }
 }

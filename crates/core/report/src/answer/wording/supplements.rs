@@ -8,7 +8,7 @@ use rumormill_results::{
 };
 
 use super::{
-    phrases::{axis_values, span},
+    phrases::{axis_values, settings},
     problems, rows, sweeps,
 };
 use crate::answer::{Figure, Supplement};
@@ -22,8 +22,14 @@ pub(super) fn sentence(summary: &Summary, supplement: &Supplement<'_>) -> Option
         Supplement::PassedThreshold(result, check) => problems::passed_threshold(summary, result, check)?,
         Supplement::PassedThresholds(2) => "Both thresholds pass".to_owned(),
         Supplement::PassedThresholds(count) => format!("All {count} thresholds pass"),
-        Supplement::Timing(extremes) => {
-            capitalize(&format!("{} is {}", extremes[0].metric.noun(), span(extremes)))
+        Supplement::PassingSettings(1) => "No other setting passes".to_owned(),
+        Supplement::PassingSettings(count) if *count == summary.rows.len() => {
+            "Every setting passes".to_owned()
+        }
+        Supplement::PassingSettings(count) => format!("{count} of the {} settings pass", summary.rows.len()),
+        Supplement::Timing(extremes) => capitalize(&rows::spread(summary, extremes)),
+        Supplement::NoEffectAt(axis, row) => {
+            format!("It makes no clear difference{}", settings(row, &sweeps::other_parameters(summary, axis)))
         }
         Supplement::Lead(lead, traffic) => rows::lead(summary, lead, traffic.as_ref()),
         Supplement::Trend(axis, change) => sweeps::trend(summary, axis, change, None),
@@ -47,7 +53,8 @@ fn winners(axis: &Parameter, figures: &[Figure<'_>]) -> String {
         let labels: Vec<_> = own.map(|figure| axis.label(&figure.row.point.value(&axis.key))).collect();
         format!("for {variant} at {}", axis_values(axis, &list(&labels)))
     });
-    capitalize(&format!("{noun} is lowest {}", Vec::from_iter(wins).join(", and ")))
+    let rest = if figures.len() < axis.values.len() { ", with no clear winner elsewhere" } else { "" };
+    capitalize(&format!("{noun} is lowest {}{rest}", Vec::from_iter(wins).join(", and ")))
 }
 
 /// What a trace leaves out of a ratio of traffic.

@@ -16,7 +16,7 @@ use super::{
 };
 use crate::{
     answer::{Change, Figure, figure::STEADY_NOISE},
-    layout::rows::ratio,
+    format::ratio,
 };
 
 pub(super) fn ratio_trend(summary: &Summary, axis: &Parameter, [first, last]: [&Row; 2]) -> Option<String> {
@@ -117,7 +117,7 @@ fn ends(axis: &Parameter, change: &Change<'_>) -> [String; 2] {
     [change.from, change.to].map(|figure| axis.label(&figure.row.point.value(&axis.key)))
 }
 
-fn other_parameters(summary: &Summary, axis: &Parameter) -> Vec<Parameter> {
+pub(super) fn other_parameters(summary: &Summary, axis: &Parameter) -> Vec<Parameter> {
     summary.parameters().into_iter().filter(|other| other.key != axis.key).collect()
 }
 
