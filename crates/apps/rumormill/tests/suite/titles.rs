@@ -11,7 +11,7 @@ use crate::{
     support::{REPOSITORY, assert_snapshot, command, mask_numbers, normalized_stdout, output, summary},
 };
 
-const COMMANDS: [&str; 36] = [
+const COMMANDS: [&str; 39] = [
     "run -n 30 --threshold convergence-p99<2s",
     "run -n 20 --rate 200 --value-size 1kB --values random --set network.rate=100kbit -d 10s",
     "compare -n 30 --protocol rumormill,memberlist,foca",
@@ -40,6 +40,9 @@ const COMMANDS: [&str; 36] = [
     "run -n 20 --sync full --set node.compression=none,zstd --values json,random",
     "run -n 20 --preset crash --loss 0,25%",
     "run -n 10,20,40 --sync full --threshold bandwidth<15kB/s",
+    "run -n 20 --loss 0,20%",
+    "run -n 20 --sync full --set node.compression=none,zstd,dictionary",
+    "compare -n 30 --preset crash --protocol memberlist,foca,cassandra",
     "run examples/spike.toml",
     "compare -n 20 --latency 1ms,200ms",
     "compare -n 20 --sync delta,delta-push --rate 1,20,200",

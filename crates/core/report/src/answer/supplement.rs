@@ -18,10 +18,14 @@ pub enum Supplement<'a> {
     PassedThreshold(&'a ThresholdResult, &'a Check),
     /// This many thresholds have all passed.
     PassedThresholds(usize),
-    /// The lowest and the highest time that the rows need for the event.
+    /// The lowest and the highest value of a latency that the finding isn't about.
     Timing([Figure<'a>; 2]),
     /// The variants tie on the event, but one beats another in something else. See [`Finding::Lead`].
     Lead(Change<'a>, Option<Change<'a>>),
+    /// A third variant that is within the noise of the winner, which comes second.
+    Rival([Figure<'a>; 2]),
+    /// The choice of a parameter that the finding leaves out.
+    ThirdChoice(Parameter, Figure<'a>),
     /// What a numeric parameter changes, if the finding is only about traffic.
     Trend(Parameter, Change<'a>),
     /// The p99 of the finding's rows, which changes far more.
@@ -43,28 +47,9 @@ pub enum Supplement<'a> {
 pub(super) fn find<'a>(summary: &'a Summary, finding: &Finding<'a>) -> Option<Supplement<'a>> {
     match finding {
         Finding::FailedThreshold(..) => Some(Supplement::OtherFailures),
-        Finding::BestSetting { .. } => Some(Supplement::PassingSettings(
-            summary.rows.iter().filter(|row| row.status == Status::Pass).count(),
-        )),
-        Finding::Ratio(_) | Finding::Lead { .. } => {
-            passed_thresholds(summary, finding).or_else(|| timing(summary, finding))
-        }
-        Finding::Range(_) => passed_thresholds(summary, finding).or_else(|| {
-            comparison::best_lead(summary).map(|(lead, traffic)| Supplement::Lead(lead, traffic))
-        }),
-        Finding::RatioTrend(axis, _) if !sweep::is_scale(axis) => {
-            passed_thresholds(summary, finding).or_else(|| trend(summary, axis))
-        }
-        Finding::Effect { axis, change, .. } => passed_thresholds(summary, finding)
-            .or_else(|| winners(summary, axis, change.from.row, change.metric()))
-            .or_else(|| no_effect_elsewhere(summary, axis, change))
-            .or_else(|| tail(change))
-            .or_else(|| timing(summary, finding)),
-        Finding::NoEffect { .. } => passed_thresholds(summary, finding)
-            .or_else(|| summary.parameters().iter().find_map(|axis| trend(summary, axis)))
-            .or_else(|| no_false_positives(summary)),
-        Finding::RatioTrend(..) | Finding::Event(_) | Finding::Single(_) => {
-            passed_thresholds(summary, finding)
+        Finding::BestSetting { .. } => {
+            let passing = summary.rows.iter().filter(|row| row.status == Status::Pass);
+            Some(Supplement::PassingSettings(passing.count()))
         }
         Finding::Incomplete
         | Finding::Conclusion(_)
@@ -72,6 +57,36 @@ pub(super) fn find<'a>(summary: &'a Summary, finding: &Finding<'a>) -> Option<Su
         | Finding::NoSetting
         | Finding::Unhealthy
         | Finding::Description => None,
+        _ => passed_thresholds(summary, finding).or_else(|| from_the_rows(summary, finding)),
+    }
+}
+
+fn from_the_rows<'a>(summary: &'a Summary, finding: &Finding<'a>) -> Option<Supplement<'a>> {
+    let event = event::metric(summary);
+    match finding {
+        Finding::Ratio(_) => timing(summary, finding, event?),
+        Finding::Lead { lead, .. } => rival(summary, lead).or_else(|| timing(summary, finding, event?)),
+        Finding::Range(_) => {
+            comparison::best_lead(summary).map(|(lead, traffic)| Supplement::Lead(lead, traffic))
+        }
+        Finding::RatioTrend(axis, _) if !sweep::is_scale(axis) => trend(summary, axis),
+        Finding::Effect { axis, change, .. } => {
+            // A sweep of conditions asks about convergence too, even if that turns out not to change.
+            let is_condition = axis.is_numeric() && !axis.is_node_setting() && !sweep::is_scale(axis);
+            let asked = event.or(is_condition.then_some(metric::CONVERGENCE));
+            let is_tail_asked = asked.is_none_or(|asked| asked.base() == metric::CONVERGENCE);
+            winners(summary, axis, change.from.row, change.metric())
+                .or_else(|| no_effect_elsewhere(summary, axis, change))
+                .or_else(|| tail(change).filter(|_| is_tail_asked))
+                .or_else(|| timing(summary, finding, asked?))
+                .or_else(|| third_choice(summary, axis, change))
+        }
+        Finding::NoEffect { .. } => summary
+            .parameters()
+            .iter()
+            .find_map(|axis| trend(summary, axis))
+            .or_else(|| no_false_positives(summary)),
+        _ => None,
     }
 }
 
@@ -92,9 +107,25 @@ fn passed_thresholds<'a>(summary: &'a Summary, finding: &Finding<'_>) -> Option<
     Some(Supplement::PassedThreshold(result, closest))
 }
 
-fn timing<'a>(summary: &'a Summary, finding: &Finding<'_>) -> Option<Supplement<'a>> {
-    let metric = event::metric(summary).filter(|metric| !finding.metrics(summary).contains(metric))?;
+fn timing<'a>(summary: &'a Summary, finding: &Finding<'_>, metric: Metric) -> Option<Supplement<'a>> {
+    if finding.metrics(summary).contains(&metric) {
+        return None;
+    }
     Figure::extremes(healthy_rows(summary), metric).map(Supplement::Timing)
+}
+
+fn rival<'a>(summary: &'a Summary, lead: &Change<'a>) -> Option<Supplement<'a>> {
+    let others = healthy_rows(summary).into_iter().filter(|row| *row != lead.to.row);
+    let [best, _] = Figure::extremes(others, lead.metric())?;
+    best.is_tied_with(&lead.to).then_some(Supplement::Rival([best, lead.to]))
+}
+
+fn third_choice<'a>(summary: &'a Summary, axis: &Parameter, change: &Change<'a>) -> Option<Supplement<'a>> {
+    if axis.is_numeric() || axis.values.len() != 3 || summary.rows.len() != 3 {
+        return None;
+    }
+    let row = summary.rows.iter().find(|row| ![change.from.row, change.to.row].contains(row))?;
+    Some(Supplement::ThirdChoice(axis.clone(), Figure::comparable(row, change.metric())?))
 }
 
 fn trend<'a>(summary: &'a Summary, axis: &Parameter) -> Option<Supplement<'a>> {

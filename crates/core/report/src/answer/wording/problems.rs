@@ -8,7 +8,7 @@ use rumormill_results::{
     units,
 };
 
-use super::phrases::{nodes, subject};
+use super::phrases::{axis_values, nodes, subject};
 use crate::answer::trouble::Trouble;
 
 /// Further rows are only counted.
@@ -96,6 +96,14 @@ pub(super) fn other_failures(summary: &Summary) -> Option<String> {
     let passing: Vec<_> = summary.rows.iter().filter(|row| row.status == Status::Pass).collect();
     let are_all_checked = summary.rows.iter().all(|row| row.status != Status::Ok && row.step.is_none());
 
+    if let [axis] = &summary.parameters()[..]
+        && are_all_checked
+        && !summary.has_variants()
+        && (1..=MAX_NAMED_ROWS).contains(&passing.len())
+    {
+        let labels = Vec::from_iter(passing.iter().map(|row| axis.label(&row.point.value(&axis.key))));
+        return Some(format!("It passes only with {}", axis_values(axis, &list(&labels))));
+    }
     match passing[..] {
         [_, _, ..] if others == 0 && are_all_checked => {
             Some(format!("The other {} rows pass", passing.len()))

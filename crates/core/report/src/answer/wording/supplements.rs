@@ -8,7 +8,7 @@ use rumormill_results::{
 };
 
 use super::{
-    phrases::{axis_values, settings},
+    phrases::{amount, axis_values, settings},
     problems, rows, sweeps,
 };
 use crate::answer::{Figure, Supplement};
@@ -27,6 +27,18 @@ pub(super) fn sentence(summary: &Summary, supplement: &Supplement<'_>) -> Option
             "Every setting passes".to_owned()
         }
         Supplement::PassingSettings(count) => format!("{count} of the {} settings pass", summary.rows.len()),
+        Supplement::Rival([rival, winner]) => {
+            format!("{} is within the noise of {}", rival.row.variant, winner.row.variant)
+        }
+        Supplement::ThirdChoice(axis, figure) => {
+            format!("With {}, {} is {}", axis.phrase(&figure.row.point), figure.metric.noun(), amount(figure))
+        }
+        // The finding is about one series only.
+        Supplement::Timing(extremes)
+            if summary.parameters().len() + usize::from(summary.has_variants()) > 1 =>
+        {
+            format!("Across all rows, {}", rows::spread(summary, extremes))
+        }
         Supplement::Timing(extremes) => capitalize(&rows::spread(summary, extremes)),
         Supplement::NoEffectAt(axis, row) => {
             format!("It makes no clear difference{}", settings(row, &sweeps::other_parameters(summary, axis)))
