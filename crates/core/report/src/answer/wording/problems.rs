@@ -98,6 +98,7 @@ pub(super) fn other_failures(summary: &Summary) -> Option<String> {
 
     if let [axis] = &summary.parameters()[..]
         && are_all_checked
+        && summary.thresholds.len() == 1
         && !summary.has_variants()
         && (1..=MAX_NAMED_ROWS).contains(&passing.len())
     {
