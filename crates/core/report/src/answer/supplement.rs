@@ -26,7 +26,7 @@ pub enum Supplement<'a> {
     Rival([Figure<'a>; 2]),
     /// The choice of a parameter that the finding leaves out.
     ThirdChoice(Parameter, Figure<'a>),
-    /// What a numeric parameter changes, if the finding is only about traffic.
+    /// What a numeric parameter changes, besides the finding's metric.
     Trend(Parameter, Change<'a>),
     /// The p99 of the finding's rows, which changes far more.
     Tail(Change<'a>),
@@ -80,12 +80,14 @@ fn from_the_rows<'a>(summary: &'a Summary, finding: &Finding<'a>) -> Option<Supp
                 .or_else(|| tail(change).filter(|_| is_tail_asked))
                 .or_else(|| timing(summary, finding, asked?))
                 .or_else(|| third_choice(summary, axis, change))
+                .or_else(|| larger_trend(summary, axis, change))
         }
         Finding::NoEffect { .. } => summary
             .parameters()
             .iter()
             .find_map(|axis| trend(summary, axis))
             .or_else(|| no_false_positives(summary)),
+        Finding::Event(_) => no_false_positives(summary),
         _ => None,
     }
 }
@@ -108,10 +110,11 @@ fn passed_thresholds<'a>(summary: &'a Summary, finding: &Finding<'_>) -> Option<
 }
 
 fn timing<'a>(summary: &'a Summary, finding: &Finding<'_>, metric: Metric) -> Option<Supplement<'a>> {
-    if finding.metrics(summary).contains(&metric) {
+    // A range that leaves out the unhealthy rows would flatter the result.
+    if finding.metrics(summary).contains(&metric) || summary.rows.iter().any(|row| !row.is_healthy()) {
         return None;
     }
-    Figure::extremes(healthy_rows(summary), metric).map(Supplement::Timing)
+    Figure::extremes(&summary.rows, metric).map(Supplement::Timing)
 }
 
 fn rival<'a>(summary: &'a Summary, lead: &Change<'a>) -> Option<Supplement<'a>> {
@@ -131,6 +134,12 @@ fn third_choice<'a>(summary: &'a Summary, axis: &Parameter, change: &Change<'a>)
 fn trend<'a>(summary: &'a Summary, axis: &Parameter) -> Option<Supplement<'a>> {
     let change = sweep::effect(summary, axis, &super::compared_latencies(summary))?;
     axis.is_numeric().then(|| Supplement::Trend(axis.clone(), change))
+}
+
+/// A sweep of the size or the rate leads with its usual metric, even if a latency changes more.
+fn larger_trend<'a>(summary: &'a Summary, axis: &Parameter, change: &Change<'_>) -> Option<Supplement<'a>> {
+    trend(summary, axis)
+        .filter(|trend| matches!(trend, Supplement::Trend(_, other) if other.factor() > change.factor()))
 }
 
 fn tail<'a>(change: &Change<'a>) -> Option<Supplement<'a>> {

@@ -8,7 +8,7 @@ use rumormill_results::{
 };
 
 use super::{
-    phrases::{amount, axis_values, settings},
+    phrases::{amount, axis_values, in_one_run, settings},
     problems, rows, sweeps,
 };
 use crate::answer::{Figure, Supplement};
@@ -33,13 +33,7 @@ pub(super) fn sentence(summary: &Summary, supplement: &Supplement<'_>) -> Option
         Supplement::ThirdChoice(axis, figure) => {
             format!("With {}, {} is {}", axis.phrase(&figure.row.point), figure.metric.noun(), amount(figure))
         }
-        // The finding is about one series only.
-        Supplement::Timing(extremes)
-            if summary.parameters().len() + usize::from(summary.has_variants()) > 1 =>
-        {
-            format!("Across all rows, {}", rows::spread(summary, extremes))
-        }
-        Supplement::Timing(extremes) => capitalize(&rows::spread(summary, extremes)),
+        Supplement::Timing(extremes) => timing(summary, extremes),
         Supplement::NoEffectAt(axis, row) => {
             format!("It makes no clear difference{}", settings(row, &sweeps::other_parameters(summary, axis)))
         }
@@ -47,8 +41,19 @@ pub(super) fn sentence(summary: &Summary, supplement: &Supplement<'_>) -> Option
         Supplement::Trend(axis, change) => sweeps::trend(summary, axis, change, None),
         Supplement::Tail(change) => capitalize(&sweeps::movement(change)),
         Supplement::Winners { axis, figures } => winners(axis, figures),
-        Supplement::NoFalsePositives => "No row has a false positive".to_owned(),
+        Supplement::NoFalsePositives => "There are no false positives".to_owned(),
     })
+}
+
+fn timing(summary: &Summary, extremes @ [low, high]: &[Figure<'_>; 2]) -> String {
+    let mut claim = rows::spread(summary, extremes);
+    if low.is_tied_with(high) && amount(low) != amount(high) {
+        claim += &format!(", with no clear difference{}", in_one_run(summary));
+    }
+
+    // The finding is about one series only.
+    let axes = summary.parameters().len() + usize::from(summary.has_variants());
+    if axes > 1 { format!("Across all rows, {claim}") } else { capitalize(&claim) }
 }
 
 fn winners(axis: &Parameter, figures: &[Figure<'_>]) -> String {
