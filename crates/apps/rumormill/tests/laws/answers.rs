@@ -43,7 +43,9 @@ fn an_answer_quotes_its_rows_and_ranks_only_beyond_the_noise() {
             prop_assert!(answer.has_trouble() || !has_lost_data, "{title}");
         }
         match &answer.supplement {
-            Some(Supplement::Lead(change, _) | Supplement::Trend(_, change) | Supplement::Tail(change)) => {
+            Some(
+                Supplement::Lead(change, _) | Supplement::Trend(_, change) | Supplement::LargerChange(change),
+            ) => {
                 is_beyond_the_noise(change)?;
             }
             Some(Supplement::Winners { figures, .. }) => {

@@ -2,7 +2,7 @@
 
 use rumormill_results::{Check, Metric, Parameter, Row, Status, Summary, ThresholdResult, metric};
 
-use super::{Change, Figure, Finding, comparison, event, healthy_rows, sweep};
+use super::{Change, Figure, Finding, compared_latencies, comparison, event, healthy_rows, sweep};
 
 /// The tail deserves a mention if it changes this many times as much as the finding's metric.
 const NOTABLE_TAIL_FACTOR: f64 = 2.0;
@@ -26,10 +26,10 @@ pub enum Supplement<'a> {
     Rival([Figure<'a>; 2]),
     /// The choice of a parameter that the finding leaves out.
     ThirdChoice(Parameter, Figure<'a>),
-    /// What a numeric parameter changes, besides the finding's metric.
+    /// What a numeric parameter changes, if the finding is only about traffic.
     Trend(Parameter, Change<'a>),
-    /// The p99 of the finding's rows, which changes far more.
-    Tail(Change<'a>),
+    /// A latency that changes more between the finding's rows.
+    LargerChange(Change<'a>),
     /// The rows that clearly have the lowest value at their point of the parameter.
     Winners {
         /// The parameter.
@@ -80,7 +80,7 @@ fn from_the_rows<'a>(summary: &'a Summary, finding: &Finding<'a>) -> Option<Supp
                 .or_else(|| tail(change).filter(|_| is_tail_asked))
                 .or_else(|| timing(summary, finding, asked?))
                 .or_else(|| third_choice(summary, axis, change))
-                .or_else(|| larger_trend(summary, axis, change))
+                .or_else(|| larger_change(summary, change))
         }
         Finding::NoEffect { .. } => summary
             .parameters()
@@ -132,19 +132,22 @@ fn third_choice<'a>(summary: &'a Summary, axis: &Parameter, change: &Change<'a>)
 }
 
 fn trend<'a>(summary: &'a Summary, axis: &Parameter) -> Option<Supplement<'a>> {
-    let change = sweep::effect(summary, axis, &super::compared_latencies(summary))?;
+    let change = sweep::effect(summary, axis, &compared_latencies(summary))?;
     axis.is_numeric().then(|| Supplement::Trend(axis.clone(), change))
 }
 
 /// A sweep of the size or the rate leads with its usual metric, even if a latency changes more.
-fn larger_trend<'a>(summary: &'a Summary, axis: &Parameter, change: &Change<'_>) -> Option<Supplement<'a>> {
-    trend(summary, axis)
-        .filter(|trend| matches!(trend, Supplement::Trend(_, other) if other.factor() > change.factor()))
+fn larger_change<'a>(summary: &Summary, change: &Change<'a>) -> Option<Supplement<'a>> {
+    let latencies = compared_latencies(summary).into_iter();
+    let largest = Change::largest(
+        latencies.filter_map(|metric| Change::between(change.from.row, change.to.row, metric)),
+    )?;
+    (largest.factor() > change.factor()).then_some(Supplement::LargerChange(largest))
 }
 
 fn tail<'a>(change: &Change<'a>) -> Option<Supplement<'a>> {
     let tail = Change::between(change.from.row, change.to.row, metric::CONVERGENCE_P99)?;
-    (tail.factor() > NOTABLE_TAIL_FACTOR * change.factor()).then_some(Supplement::Tail(tail))
+    (tail.factor() > NOTABLE_TAIL_FACTOR * change.factor()).then_some(Supplement::LargerChange(tail))
 }
 
 /// The best variant at each point of the series that `row` is in.

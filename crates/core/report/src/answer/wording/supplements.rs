@@ -39,7 +39,7 @@ pub(super) fn sentence(summary: &Summary, supplement: &Supplement<'_>) -> Option
         }
         Supplement::Lead(lead, traffic) => rows::lead(summary, lead, traffic.as_ref()),
         Supplement::Trend(axis, change) => sweeps::trend(summary, axis, change, None),
-        Supplement::Tail(change) => capitalize(&sweeps::movement(change)),
+        Supplement::LargerChange(change) => capitalize(&sweeps::movement(change)),
         Supplement::Winners { axis, figures } => winners(axis, figures),
         Supplement::NoFalsePositives => "There are no false positives".to_owned(),
     })
