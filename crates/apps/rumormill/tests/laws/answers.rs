@@ -44,7 +44,10 @@ fn an_answer_quotes_its_rows_and_ranks_only_beyond_the_noise() {
         }
         match &answer.supplement {
             Some(
-                Supplement::Lead(change, _) | Supplement::Trend(_, change) | Supplement::LargerChange(change),
+                Supplement::Lead(change, _)
+                | Supplement::OtherVariant(change)
+                | Supplement::Trend(_, change)
+                | Supplement::LargerChange(change),
             ) => {
                 is_beyond_the_noise(change)?;
             }

@@ -2,7 +2,9 @@
 
 use rumormill_results::{Check, Metric, Parameter, Row, Status, Summary, ThresholdResult, metric};
 
-use super::{Change, Figure, Finding, compared_latencies, comparison, event, healthy_rows, sweep};
+use super::{
+    Change, Figure, Finding, compared_latencies, comparison, event, figure::STEADY_NOISE, healthy_rows, sweep,
+};
 
 /// The tail deserves a mention if it changes this many times as much as the finding's metric.
 const NOTABLE_TAIL_FACTOR: f64 = 2.0;
@@ -22,13 +24,17 @@ pub enum Supplement<'a> {
     Timing([Figure<'a>; 2]),
     /// The variants tie on the event, but one beats another in something else. See [`Finding::Lead`].
     Lead(Change<'a>, Option<Change<'a>>),
-    /// A third variant that is within the noise of the winner, which comes second.
-    Rival([Figure<'a>; 2]),
+    /// The winner, and the variants that are within its noise.
+    Rivals(&'a Row, Vec<&'a Row>),
+    /// The variant that a lead leaves out.
+    ThirdVariant(Figure<'a>),
+    /// The finding's change for the only other variant.
+    OtherVariant(Change<'a>),
     /// The choice of a parameter that the finding leaves out.
     ThirdChoice(Parameter, Figure<'a>),
     /// What a numeric parameter changes, if the finding is only about traffic.
     Trend(Parameter, Change<'a>),
-    /// A latency that changes more between the finding's rows.
+    /// Another metric that changes more between the finding's rows.
     LargerChange(Change<'a>),
     /// The rows that clearly have the lowest value at their point of the parameter.
     Winners {
@@ -65,7 +71,9 @@ fn from_the_rows<'a>(summary: &'a Summary, finding: &Finding<'a>) -> Option<Supp
     let event = event::metric(summary);
     match finding {
         Finding::Ratio(_) => timing(summary, finding, event?),
-        Finding::Lead { lead, .. } => rival(summary, lead).or_else(|| timing(summary, finding, event?)),
+        Finding::Lead { lead, .. } => rivals(summary, lead)
+            .or_else(|| timing(summary, finding, event?))
+            .or_else(|| third_variant(summary, lead)),
         Finding::Range(_) => {
             comparison::best_lead(summary).map(|(lead, traffic)| Supplement::Lead(lead, traffic))
         }
@@ -80,6 +88,7 @@ fn from_the_rows<'a>(summary: &'a Summary, finding: &Finding<'a>) -> Option<Supp
                 .or_else(|| tail(change).filter(|_| is_tail_asked))
                 .or_else(|| timing(summary, finding, asked?))
                 .or_else(|| third_choice(summary, axis, change))
+                .or_else(|| other_variant(summary, axis, change))
                 .or_else(|| larger_change(summary, change))
         }
         Finding::NoEffect { .. } => summary
@@ -117,18 +126,40 @@ fn timing<'a>(summary: &'a Summary, finding: &Finding<'_>, metric: Metric) -> Op
     Figure::extremes(&summary.rows, metric).map(Supplement::Timing)
 }
 
-fn rival<'a>(summary: &'a Summary, lead: &Change<'a>) -> Option<Supplement<'a>> {
-    let others = healthy_rows(summary).into_iter().filter(|row| *row != lead.to.row);
-    let [best, _] = Figure::extremes(others, lead.metric())?;
-    best.is_tied_with(&lead.to).then_some(Supplement::Rival([best, lead.to]))
+fn rivals<'a>(summary: &'a Summary, lead: &Change<'a>) -> Option<Supplement<'a>> {
+    let mut rows = healthy_rows(summary);
+    rows.retain(|&row| {
+        row != lead.to.row && Figure::of(row, lead.metric()).is_some_and(|own| own.is_tied_with(&lead.to))
+    });
+    (!rows.is_empty()).then_some(Supplement::Rivals(lead.to.row, rows))
+}
+
+fn third_variant<'a>(summary: &'a Summary, lead: &Change<'a>) -> Option<Supplement<'a>> {
+    third_row(summary, lead).map(Supplement::ThirdVariant)
 }
 
 fn third_choice<'a>(summary: &'a Summary, axis: &Parameter, change: &Change<'a>) -> Option<Supplement<'a>> {
-    if axis.is_numeric() || axis.values.len() != 3 || summary.rows.len() != 3 {
+    if axis.is_numeric() || axis.values.len() != 3 {
         return None;
     }
-    let row = summary.rows.iter().find(|row| ![change.from.row, change.to.row].contains(row))?;
-    Some(Supplement::ThirdChoice(axis.clone(), Figure::comparable(row, change.metric())?))
+    Some(Supplement::ThirdChoice(axis.clone(), third_row(summary, change)?))
+}
+
+/// The value of the only row that a change doesn't involve.
+fn third_row<'a>(summary: &'a Summary, change: &Change<'a>) -> Option<Figure<'a>> {
+    let others = summary.rows.iter().filter(|row| ![change.from.row, change.to.row].contains(row));
+    let [row] = Vec::from_iter(others)[..] else { return None };
+    Figure::comparable(row, change.metric())
+}
+
+/// A choice already names its effect on the other variant.
+fn other_variant<'a>(summary: &'a Summary, axis: &Parameter, change: &Change<'a>) -> Option<Supplement<'a>> {
+    let twin = |own: &Row| {
+        let others = summary.rows.iter().filter(|row| row.point == own.point && row.variant != own.variant);
+        if let [only] = Vec::from_iter(others)[..] { Some(only) } else { None }
+    };
+    let other = Change::between(twin(change.from.row)?, twin(change.to.row)?, change.metric())?;
+    axis.is_numeric().then_some(Supplement::OtherVariant(other))
 }
 
 fn trend<'a>(summary: &'a Summary, axis: &Parameter) -> Option<Supplement<'a>> {
@@ -136,13 +167,12 @@ fn trend<'a>(summary: &'a Summary, axis: &Parameter) -> Option<Supplement<'a>> {
     axis.is_numeric().then(|| Supplement::Trend(axis.clone(), change))
 }
 
-/// A sweep of the size or the rate leads with its usual metric, even if a latency changes more.
+/// A sweep of the size or the rate leads with its usual metric, and cross-zone bandwidth leads only as a last resort.
 fn larger_change<'a>(summary: &Summary, change: &Change<'a>) -> Option<Supplement<'a>> {
-    let latencies = compared_latencies(summary).into_iter();
-    let largest = Change::largest(
-        latencies.filter_map(|metric| Change::between(change.from.row, change.to.row, metric)),
-    )?;
-    (largest.factor() > change.factor()).then_some(Supplement::LargerChange(largest))
+    let others = compared_latencies(summary).into_iter().chain([metric::BANDWIDTH_CROSS_ZONE]);
+    let largest =
+        Change::largest(others.filter_map(|metric| Change::between(change.from.row, change.to.row, metric)))?;
+    (largest.factor() > STEADY_NOISE * change.factor()).then_some(Supplement::LargerChange(largest))
 }
 
 fn tail<'a>(change: &Change<'a>) -> Option<Supplement<'a>> {

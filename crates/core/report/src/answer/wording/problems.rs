@@ -111,7 +111,11 @@ pub(super) fn other_failures(summary: &Summary) -> Option<String> {
         }
         _ if others == 0 => None,
         [only] if are_all_checked => Some(format!("Only {} passes", subject(summary, only))),
-        _ => Some(pluralize(others, "more check fails", "more checks fail")),
+        [_, _, ..] if are_all_checked => {
+            Some(format!("Only {} of the {} rows pass", passing.len(), summary.rows.len()))
+        }
+        _ if others == 1 => Some("Another check fails too".to_owned()),
+        _ => Some(format!("Another {others} checks fail too")),
     }
 }
 

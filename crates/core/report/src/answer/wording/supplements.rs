@@ -27,8 +27,16 @@ pub(super) fn sentence(summary: &Summary, supplement: &Supplement<'_>) -> Option
             "Every setting passes".to_owned()
         }
         Supplement::PassingSettings(count) => format!("{count} of the {} settings pass", summary.rows.len()),
-        Supplement::Rival([rival, winner]) => {
-            format!("{} is within the noise of {}", rival.row.variant, winner.row.variant)
+        Supplement::Rivals(winner, rivals) => {
+            let names = Vec::from_iter(rivals.iter().map(|row| row.variant.clone()));
+            let verb = if names.len() == 1 { "is" } else { "are" };
+            format!("{} {verb} within the noise of {}", list(&names), winner.variant)
+        }
+        Supplement::ThirdVariant(figure) => {
+            format!("For {}, {} is {}", figure.row.variant, figure.metric.noun(), amount(figure))
+        }
+        Supplement::OtherVariant(change) => {
+            format!("For {}, {}", change.from.row.variant, sweeps::movement(change))
         }
         Supplement::ThirdChoice(axis, figure) => {
             format!("With {}, {} is {}", axis.phrase(&figure.row.point), figure.metric.noun(), amount(figure))
