@@ -74,7 +74,7 @@ pub(crate) fn outputs_agree(outcome: &Outcome, summary: &Value) -> TestCaseResul
     let footnotes: Vec<_> =
         items(&summary["warnings"]).iter().map(|warning| text(&warning["code"])).collect();
     for (output, status, footnote) in [
-        (terminal, r"\n(\w+) .*\n$", r"\n\[\d+\] +([\w-]+)"),
+        (terminal, r"\n(\w+) .*\n$", r"\n\[\d+\] +([\w-]+)(?::|,| \(invalid)"),
         (&markdown, r"^.* (\w+)\n", r"\n- \*\*\[\d+\]\*\* ([\w-]+)"),
         (&html, r#"id="status"[^>]*>(\w+)"#, r"\[\d+\] <span>([\w-]+)"),
     ] {

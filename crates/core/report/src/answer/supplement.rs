@@ -30,8 +30,8 @@ pub enum Supplement<'a> {
     ThirdVariant(Figure<'a>),
     /// The finding's change for the only other variant.
     OtherVariant(Change<'a>),
-    /// The choice of a parameter that the finding leaves out.
-    ThirdChoice(Parameter, Figure<'a>),
+    /// A value of the parameter that the finding leaves out: the third choice, or the end at which a trend turns.
+    OmittedValue(Parameter, Figure<'a>),
     /// What a numeric parameter changes, if the finding is only about traffic.
     Trend(Parameter, Change<'a>),
     /// Another metric that changes more between the finding's rows.
@@ -63,7 +63,9 @@ pub(super) fn find<'a>(summary: &'a Summary, finding: &Finding<'a>) -> Option<Su
         | Finding::NoSetting
         | Finding::Unhealthy
         | Finding::Description => None,
-        _ => passed_thresholds(summary, finding).or_else(|| from_the_rows(summary, finding)),
+        _ => turning_end(summary, finding)
+            .or_else(|| passed_thresholds(summary, finding))
+            .or_else(|| from_the_rows(summary, finding)),
     }
 }
 
@@ -101,7 +103,18 @@ fn from_the_rows<'a>(summary: &'a Summary, finding: &Finding<'a>) -> Option<Supp
     }
 }
 
-/// A threshold is a question too, unless the finding already has its metric.
+/// The end of a numeric series that the finding doesn't reach, because the trend doesn't hold there.
+fn turning_end<'a>(summary: &'a Summary, finding: &Finding<'a>) -> Option<Supplement<'a>> {
+    let Finding::Effect { axis, change, .. } = finding else { return None };
+    let rows = sweep::series(summary, axis).into_iter().find(|rows| rows.contains(&change.from.row))?;
+    let mut ends = [*rows.last()?, *rows.first()?]
+        .into_iter()
+        .filter(|end| ![change.from.row, change.to.row].contains(end));
+    let figure = ends.find_map(|end| Figure::comparable(end, change.metric()))?;
+    axis.is_numeric().then(|| Supplement::OmittedValue(axis.clone(), figure))
+}
+
+/// A threshold is a question too, unless the finding already has its metric at the only point.
 fn passed_thresholds<'a>(summary: &'a Summary, finding: &Finding<'_>) -> Option<Supplement<'a>> {
     let result = match &summary.thresholds[..] {
         [] => return None,
@@ -110,7 +123,7 @@ fn passed_thresholds<'a>(summary: &'a Summary, finding: &Finding<'_>) -> Option<
     };
 
     let threshold = result.parsed().filter(|threshold| !threshold.is_change())?;
-    if finding.metrics(summary).contains(&threshold.metric()) {
+    if !summary.is_sweep() && finding.metrics(summary).contains(&threshold.metric()) {
         return None;
     }
     let distance = |check: &Check| (check.value.unwrap_or(0.0) - threshold.limit()).abs();
@@ -142,7 +155,7 @@ fn third_choice<'a>(summary: &'a Summary, axis: &Parameter, change: &Change<'a>)
     if axis.is_numeric() || axis.values.len() != 3 {
         return None;
     }
-    Some(Supplement::ThirdChoice(axis.clone(), third_row(summary, change)?))
+    Some(Supplement::OmittedValue(axis.clone(), third_row(summary, change)?))
 }
 
 /// The value of the only row that a change doesn't involve.

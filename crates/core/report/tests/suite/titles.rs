@@ -97,5 +97,8 @@ fn only_a_pass_is_green() {
 fn a_trend_that_turns_around_names_its_extremes() {
     let runs = [(1, 500.0), (2, 100.0), (3, 490.0)]
         .map(|(fanout, rate)| writing("delta", rate).at(&format!("node.fanout={fanout}")));
-    assert_eq!(title(&report(&runs)), "Bandwidth falls from 500 B/s to 100 B/s as fanout grows from 1 to 2");
+    assert_eq!(
+        title(&report(&runs)),
+        "Bandwidth falls from 500 B/s to 100 B/s as fanout grows from 1 to 2. With fanout 3, bandwidth is 490 B/s"
+    );
 }

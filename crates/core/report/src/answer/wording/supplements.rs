@@ -38,7 +38,7 @@ pub(super) fn sentence(summary: &Summary, supplement: &Supplement<'_>) -> Option
         Supplement::OtherVariant(change) => {
             format!("For {}, {}", change.from.row.variant, sweeps::movement(change))
         }
-        Supplement::ThirdChoice(axis, figure) => {
+        Supplement::OmittedValue(axis, figure) => {
             format!("With {}, {} is {}", axis.phrase(&figure.row.point), figure.metric.noun(), amount(figure))
         }
         Supplement::Timing(extremes) => timing(summary, extremes),
