@@ -37,7 +37,6 @@ impl Settings for MySettings {
     fn subject(&self) -> Subject {
         Subject {
             period: self.heartbeat_interval,
-            gossip_interval: self.heartbeat_interval,
             supports: Features::default() - Features::JOINS - Features::LEAVES,
             ..Subject::default()
         }

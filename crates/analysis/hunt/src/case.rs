@@ -185,7 +185,7 @@ impl TestCase {
         let longest = self.faults.iter().max_by_key(|fault| fault.duration);
         if let Some((at, duration)) = longest.and_then(|fault| Some((fault.at, fault.duration?)))
             && self.checks.write_during
-            && !subject.may_lose_writes
+            && !subject.gossip.may_lose_writes
         {
             writes.push(self.age.unwrap_or_default() + at + duration / 2);
         }

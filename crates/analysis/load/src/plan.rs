@@ -96,7 +96,7 @@ impl StepPlan {
 
         // A tree floods every link with its first writes, so simulated links get those at a low rate. Slower protocols
         // need the full rate to reach their steady state, and so does the batching of real nodes.
-        let is_periodic = step.subject().sync.is_some_and(|sync| sync.interval.is_some());
+        let is_periodic = step.subject().gossip.sync.is_some_and(|sync| sync.interval.is_some());
         step.workload.writes_per_second = next_step.rate;
         if next_step.rate > FIRST_RATE && settling == MIN_WARM_UP && !is_periodic {
             if self.is_simulated {

@@ -56,7 +56,8 @@ pub(crate) fn create(
 /// Moves a case to the simulator if `full` would run on too many real nodes at its point. The rule is a fixed cluster
 /// size, so that a command measures the same thing on every machine.
 pub(crate) fn simulate_if_large(case: &mut ScenarioBuilder) -> Result<(), Error> {
-    let own = case.subjects().into_iter().filter_map(|subject| Some(subject.sync?.strategy.to_owned()));
+    let own =
+        case.subjects().into_iter().filter_map(|subject| Some(subject.gossip.sync?.strategy.to_owned()));
     let mut strategies =
         own.chain(case.values_of(key::SYNC.path)).filter_map(|name| SyncStrategy::named(&name));
     if strategies.any(SyncStrategy::sends_full_state)

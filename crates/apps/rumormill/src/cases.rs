@@ -254,7 +254,7 @@ fn hint(key: &str, variant: &Variant, registry: &Registry) -> String {
         Some(!changed.unused_settings(registry).iter().any(|unused| unused == key))
     };
 
-    let has_strategy = key.starts_with("node.") && variant.case.subject().sync.is_some();
+    let has_strategy = key.starts_with("node.") && variant.case.subject().gossip.sync.is_some();
     let readers = SyncStrategy::all().filter(|strategy| has_strategy && reads_key(strategy) == Some(true));
     match &Vec::from_iter(readers.map(|strategy| strategy.to_string()))[..] {
         [] => format!("pass a single value, or see `rumormill keys {key}` for when it applies"),

@@ -106,7 +106,7 @@ impl LocalCluster {
         let watch = KernelCounterReader::begin(host, address_book.iter().copied().collect());
 
         let shares_state_memory =
-            spec.boot_goal.as_ref().is_some_and(|goal| goal.subject.shares_state_memory);
+            spec.boot_goal.as_ref().is_some_and(|goal| goal.subject.state.shares_memory);
         let mut optimizations = Vec::from_iter(shares_state_memory.then_some(Optimization::SharedStores));
         optimizations.push(Optimization::SharedCertificateChecks);
 

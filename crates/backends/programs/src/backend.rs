@@ -8,14 +8,14 @@ use rumormill_coordinator::{
     Backend, IN_PROGRESS_LOGS_DIR, Progress, ResourceNeeds, Resources, Variant, network,
     raise_descriptor_limit, unsupported,
 };
-use rumormill_protocol::{Error, IpVersion, settings::SYNC};
+use rumormill_protocol::{Error, IpVersion, Observations, settings::SYNC};
 use rumormill_results::{Problem, Run, Severity::Warning, problem_if};
 use rumormill_scenario::{Boot, Case, TraceValue, Values};
 use tracing::info;
 
 use crate::{
     BOOT_TIMEOUT, MAX_NODES, ProgramClusterSpec, Recipe, capacity, launch, recipe::RECIPE_SUFFIX,
-    subject::missing_features, write_template,
+    subject::skipped_features, write_template,
 };
 
 /// Each concurrent write needs its own thread.
@@ -70,6 +70,7 @@ impl Backend for ProgramsBackend {
 
         let mut run = variant.drive(cluster, progress)?;
         run.verdict.extend(self.problems(case).into_iter().flatten());
+        run.conditions.caveats.extend(self.caveats(case));
         run.conditions.program = version.map(|version| format!("{} {version}", variant.case.subject().name));
         run.details.congestion_control = Some(congestion_control.to_owned());
 
@@ -81,16 +82,9 @@ impl Backend for ProgramsBackend {
 
 impl ProgramsBackend {
     /// The warnings about the recipe.
-    fn problems(&self, case: &Case) -> [Option<Problem>; 4] {
+    fn problems(&self, case: &Case) -> [Option<Problem>; 2] {
         [
-            unsupported(&missing_features(case)),
-            problem_if!(
-                self.replaces_values,
-                Warning,
-                "replaced-values",
-                "These nodes can't store the configured values, so each byte was replaced with a letter or \
-                 digit. Such text has 25% less entropy than random bytes. Use --values json or a text file."
-            ),
+            unsupported(&skipped_features(case)),
             problem_if!(
                 self.recipe.steady_after.is_none(),
                 Warning,
@@ -99,14 +93,27 @@ impl ProgramsBackend {
                  as a full sync every few minutes. Set steady_after to the time it takes for all of a \
                  node's periodic traffic to start."
             ),
-            problem_if!(
-                !self.recipe.changes.is_empty(),
-                Warning,
-                "recipe-changes-defaults",
-                "The recipe overrides this program's defaults: {}.",
-                self.recipe.changes.join("; ")
-            ),
         ]
+    }
+
+    /// What a reader of the figures should know about the recipe.
+    fn caveats(&self, case: &Case) -> Vec<String> {
+        let mut caveats = Vec::new();
+        if !self.recipe.changes.is_empty() {
+            caveats.push(format!("the recipe overrides defaults: {}", self.recipe.changes.join("; ")));
+        }
+        if self.replaces_values {
+            caveats
+                .push("values were replaced with letters and digits, which the program can store".to_owned());
+        }
+
+        let lacks = |observations| !case.subject().reports.contains(observations);
+        if lacks(Observations::DEATHS) {
+            caveats.push("the program doesn't report failures".to_owned());
+        } else if lacks(Observations::SUSPICIONS) {
+            caveats.push("the program doesn't report suspicions".to_owned());
+        }
+        caveats
     }
 }
 

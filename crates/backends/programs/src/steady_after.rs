@@ -4,7 +4,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use rumormill_protocol::{Error, WarmUp, parse_duration};
+use rumormill_protocol::{Error, parse_duration, subject::WarmUp};
 use serde::Deserialize;
 
 const MAX_TIME: Duration = Duration::from_secs(3_600);

@@ -2,7 +2,10 @@
 
 use std::{sync::Arc, time::Duration};
 
-use rumormill_protocol::{Declaration, Error, Features, Observations, Settings, Subject, SubjectKind};
+use rumormill_protocol::{
+    Declaration, Error, Features, Observations, Settings, Subject, SubjectKind,
+    subject::{Detector, Membership, State, WarmUps},
+};
 use rumormill_scenario::{Case, limits::MAX_WRITE_BYTES};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -17,13 +20,12 @@ const MAX_LEARNING_TIME: Duration = Duration::from_secs(120);
 struct ProgramSettings {}
 
 impl Settings for ProgramSettings {
-    /// Assumes the typical probe interval of one second. The recipe enforces the actual write size limit.
+    /// Assumes the typical probe interval of one second.
     fn subject(&self) -> Subject {
         Subject {
             kind: SubjectKind::Program,
             period: Duration::from_secs(1),
-            leave_time: Subject::ASSUMED_LEAVE_TIME,
-            write_bytes_max: Some(MAX_WRITE_BYTES),
+            membership: Membership { leave_time: Subject::ASSUMED_LEAVE_TIME, ..Membership::default() },
             ..Subject::default()
         }
     }
@@ -64,22 +66,28 @@ fn describe(name: &str, recipe: &Recipe, subject: Subject) -> Subject {
         name: name.to_owned(),
         supports,
         reports,
-        writes_are_events: !recipe.keeps_state,
-        idle_warm_up: recipe.steady_after.clone().map(|times| Arc::new(times) as _),
-        detector_warm_up: if recipe.fixed_detector == Some(true) {
-            Duration::ZERO
-        } else {
-            MAX_LEARNING_TIME
+        detector: Detector {
+            warm_up: if recipe.fixed_detector == Some(true) { Duration::ZERO } else { MAX_LEARNING_TIME },
+            warm_up_is_assumed: recipe.fixed_detector.is_none(),
+            ..Detector::default()
         },
-        detector_warm_up_is_assumed: recipe.fixed_detector.is_none(),
+        // The recipe enforces the actual size limit.
+        state: State {
+            writes_are_events: !recipe.keeps_state,
+            write_bytes_max: Some(MAX_WRITE_BYTES),
+            ..State::default()
+        },
+        warm_up: WarmUps {
+            idle: recipe.steady_after.clone().map(|times| Arc::new(times) as _),
+            writes: None,
+        },
         ..subject
     }
 }
 
 /// Names what a case had to do without.
-pub(crate) fn missing_features(case: &Case) -> Vec<&'static str> {
+pub(crate) fn skipped_features(case: &Case) -> Vec<&'static str> {
     let skips = |features| case.skipped().intersects(features);
-    let lacks = |observations| !case.subject().reports.contains(observations);
     let features = [
         (skips(Features::WRITES), "writes"),
         (skips(Features::SHARED_KEYS | Features::DELETES), "shared keys and deletes"),
@@ -88,8 +96,6 @@ pub(crate) fn missing_features(case: &Case) -> Vec<&'static str> {
         (skips(Features::LEAVES), "graceful leaves"),
         (skips(Features::CLOCK_FAULTS), "clock faults"),
         (skips(Features::BLOCK_FAULTS), "block faults"),
-        (lacks(Observations::SUSPICIONS), "suspicions"),
-        (lacks(Observations::DEATHS), "failure detection"),
     ];
     features.into_iter().filter_map(|(is_missing, name)| is_missing.then_some(name)).collect()
 }

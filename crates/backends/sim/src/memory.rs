@@ -72,7 +72,7 @@ impl Sim {
         bytes_per_node += case.changed_keys_per_node() * footprint.changed_key_bytes;
 
         // Each node decodes its own copy of a value from QUIC packets, and only the sync strategies deduplicate them.
-        let is_shared = case.mode() != Mode::Packets || case.subject().sync.is_some();
+        let is_shared = case.mode() != Mode::Packets || case.subject().gossip.sync.is_some();
         let value_copies = if is_shared { 1 } else { nodes };
 
         PROCESS_BYTES

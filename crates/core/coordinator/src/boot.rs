@@ -11,7 +11,7 @@ use crate::{
     Action, Cluster, NodeProgress, ProgressSample, TimedEvent,
     progress::Ticker,
     stop::Abort,
-    workload::{entries, warm_entries},
+    workload::{entries, past_writes, warm_entries},
 };
 
 /// Minimum interval between polls of a booting cluster.
@@ -95,6 +95,7 @@ pub fn warm_boot(case: &Case, contacts: &[Contact]) -> WarmBoot {
     let mut boot = WarmBoot::new(seeds.to_vec(), seed_entries);
     boot.is_long_running = case.cluster.boot == Boot::Warm;
     boot.prepares_for_writes = boot.is_long_running && case.has_writes();
+    boot.past_writes = past_writes(case).into();
     boot
 }
 

@@ -308,7 +308,8 @@ impl Transition {
 pub(crate) fn exits(case: &Case, start: Time) -> VecDeque<(Time, NodeId)> {
     let fault_lead_time = case.phases.fault_lead_time;
     let faults_from = start + (case.phases.warm_up - fault_lead_time);
-    let grace = case.subject().leave_time + DELIVERY_TIME + DELIVERY_LATENCIES * case.latency_max();
+    let grace =
+        case.subject().membership.leave_time + DELIVERY_TIME + DELIVERY_LATENCIES * case.latency_max();
     let faults = &case.plan().faults;
     let suspensions: Vec<_> = faults.iter().filter(|fault| fault.kind.suspends_nodes()).collect();
 

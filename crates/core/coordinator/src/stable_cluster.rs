@@ -46,7 +46,7 @@ impl StableCluster {
         boot(case, cluster, ticker, &mut self.boot, &mut record)?;
         ticker.begin(Phase::Settle, cluster.now(), None);
         self.boot.preload_problem = preload(case, cluster, ticker, &mut record)?;
-        self.boot.unsteady_change = wait_until_steady(case, cluster, ticker, &mut record)?;
+        wait_until_steady(case, cluster, ticker, &mut record)?;
         self.events =
             leaders.into_values().chain(initial.into_values()).chain(corrupted.into_values()).collect();
         Ok(())

@@ -22,19 +22,17 @@ const TINY_BYTES_PER_NODE: usize = 60;
 /// Interval at which interruption is checked.
 const CHECK_INTERVAL: Duration = Duration::from_millis(200);
 
-/// Waits for steady traffic. If it never gets there, returns the relative change between the last two windows.
+/// Waits for steady traffic. If it is still changing in the measured phase, the result reports drift.
 pub(crate) fn wait_until_steady(
     case: &Case,
     cluster: &mut dyn Cluster,
     ticker: &mut Ticker<'_>,
-
     record: &mut dyn FnMut(TimedEvent),
-) -> Result<Option<f64>, Abort> {
+) -> Result<(), Abort> {
     let window = MIN_WINDOW.max(2 * case.subject().period);
     let tiny = (cluster.nodes() * TINY_BYTES_PER_NODE) as u64;
     let mut sent = sent_bytes(case, cluster)?;
     let mut last = None;
-    let mut change = 0.0;
 
     for _ in 0..MAX_WINDOWS {
         let elapsed = run_idle(cluster, ticker, window, record)?;
@@ -42,16 +40,13 @@ pub(crate) fn wait_until_steady(
         let window_bytes = (total.saturating_sub(sent) as f64 * window.div_duration_f64(elapsed)) as u64;
         sent = total;
 
-        if let Some(before) = last.replace(window_bytes) {
-            change = relative_change(before, window_bytes);
-
-            if change <= MAX_CHANGE || before.max(window_bytes) < tiny {
-                return Ok(None);
-            }
+        if let Some(before) = last.replace(window_bytes)
+            && (relative_change(before, window_bytes) <= MAX_CHANGE || before.max(window_bytes) < tiny)
+        {
+            break;
         }
     }
-
-    Ok(Some(change))
+    Ok(())
 }
 
 /// Runs the cluster without actions until its sample time has advanced by at least `time`, and returns the
@@ -89,7 +84,7 @@ pub(crate) fn run_idle(
 /// The traffic that should level off. Full syncs are too rare for that, so then we count the other messages.
 fn sent_bytes(case: &Case, cluster: &mut dyn Cluster) -> Result<u64, Abort> {
     let sent = cluster.sample_progress()?.sent;
-    if case.subject().full_sync_interval.is_some() {
+    if case.subject().gossip.full_sync_interval.is_some() {
         return Ok(sent.compressed.iter().sum::<u64>() - sent.compressed[MessageCategory::FullState.index()]);
     }
     Ok(sent.wire_bytes(case.network.ip))

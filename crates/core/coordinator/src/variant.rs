@@ -3,14 +3,20 @@
 use std::{slice, sync::Arc, time::Duration};
 
 use humantime::format_duration;
-use rumormill_protocol::{Error, Observations};
-use rumormill_results::{Environment, Labels, Point, Problem, Run, Severity::Warning, problem_if};
+use rumormill_protocol::{Error, Observations, subject::History};
+use rumormill_results::{
+    Environment, Labels, Point, Problem, Run, Severity::Warning, code, problem_if, try_duration, try_warm_up,
+};
 use rumormill_scenario::{Case, Mode, Phases, changed_settings, unused_keys};
 
 use crate::{
     Backend, BootedCluster, Cluster, NodeFactory, Progress, Registry, ResourceNeeds, comparison,
     machine::environment, preload, workload::dictionary,
 };
+
+/// The largest harmless standard deviation of the number of full syncs, relative to its mean. They are only part
+/// of the traffic.
+const MAX_FULL_SYNC_DEVIATION: f64 = 0.2;
 
 /// One configuration to measure: a protocol, its settings and the backend that runs it.
 #[derive(Clone)]
@@ -33,7 +39,7 @@ impl Variant {
     /// Creates a variant, named after its sync strategy if it has one and otherwise after its protocol.
     pub fn new(case: Case, factory: Option<&NodeFactory>, backend: Arc<dyn Backend>) -> Self {
         let subject = case.subject();
-        let name = subject.sync.map_or(subject.name.as_str(), |sync| sync.strategy).to_owned();
+        let name = subject.gossip.sync.map_or(subject.name.as_str(), |sync| sync.strategy).to_owned();
         let warnings = short_warm_up(&case).into_iter().chain(rare_full_syncs(&case)).collect();
         Self { name, point: Point::default(), factory: factory.cloned(), case, backend, warnings }
     }
@@ -196,21 +202,32 @@ fn short_warm_up(case: &Case) -> Option<Problem> {
     problem_if!(
         (Phases::MAX_AUTO_WARM_UP..needed).contains(&warm_up),
         Warning,
-        "short-warm-up",
-        "The warm-up was {}, but write traffic takes {} to reach a steady state, so the metrics may be too \
-         low. Increase phases.warm_up accordingly.",
+        code::SHORT_WARM_UP,
+        "The warm-up was {}, but write traffic takes longer to reach a steady state, so the metrics may be too \
+         low. {}",
         format_duration(warm_up),
-        format_duration(needed)
+        try_warm_up(needed.as_secs_f64())
     )
 }
 
+/// Each node starts a full sync in the measured phase with some probability, so their number is binomial.
 fn rare_full_syncs(case: &Case) -> Option<Problem> {
-    let interval = case.subjects().filter_map(|subject| subject.full_sync_interval).max()?;
+    let of_log = match &case.subject().state.history {
+        Some(History::Log(log)) if case.past_write_count() > 0.0 => {
+            Some(log.exchange_interval(case.cluster.nodes))
+        }
+        _ => None,
+    };
+    let interval =
+        case.subjects().filter_map(|subject| subject.gossip.full_sync_interval).chain(of_log).max()?;
+
+    let probability = case.phases.measure.div_duration_f64(interval);
+    let expected = probability * case.cluster.nodes as f64 * case.repetition_count() as f64;
     problem_if!(
-        case.phases.measure < interval,
+        1.0 - probability > expected * MAX_FULL_SYNC_DEVIATION.powi(2),
         Warning,
         "unsteady-traffic",
-        "Only some nodes start a full sync during the measured phase, so its cost depends on the seed. \
-         Increase phases.measure to node.full_sync_interval ({interval:?})."
+        "Only a few nodes start a full sync during the measured phase, so bandwidth depends on the seed. {}",
+        try_duration(interval.as_secs_f64())
     )
 }

@@ -9,6 +9,7 @@ mod fixed_writes;
 mod initial;
 mod json;
 mod keys;
+mod past;
 mod proposals;
 mod random_writes;
 mod sample;
@@ -24,6 +25,7 @@ use rumormill_scenario::{Case, Trace, TraceValue, TraceWrite, WriteStage};
 pub(crate) use self::{
     initial::{entries, initial_keys, initial_version, warm_entries},
     keys::key,
+    past::past_writes,
     values::WrittenValues,
     writers::Writers,
 };
@@ -87,7 +89,7 @@ impl Replay {
             origin: start + (case.phases.warm_up - trace.warm_up),
             duration: trace.warm_up + case.phases.measure,
             nodes: case.cluster.nodes,
-            hides_keys: case.subject().is_external() || case.subject().write_bytes_max.is_some(),
+            hides_keys: case.subject().is_external() || case.subject().state.write_bytes_max.is_some(),
             random: seeded_rng(derive_seed(case.run.seed, RandomStream::FixedWrites, None)),
             next: writes.next(),
             rest: Box::new(writes),

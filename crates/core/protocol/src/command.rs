@@ -101,6 +101,9 @@ pub struct WarmBoot {
     pub is_long_running: bool,
     /// Whether nodes should now set up whatever their first write would, as a long-running cluster has.
     pub prepares_for_writes: bool,
+    /// Earlier writes that nodes still resend, oldest first, if the subject's [`History`](crate::subject::History)
+    /// asks for them. They only add to the size of messages, so nodes must not report them. Their counters are 0.
+    pub past_writes: Arc<[Entry]>,
     /// Each writer's offset into `entries`, indexed by node ID and followed by `entries.len()`.
     starts: Vec<usize>,
     log_hashes: OnceLock<Vec<u64>>,
@@ -127,6 +130,7 @@ impl WarmBoot {
             entries,
             is_long_running: false,
             prepares_for_writes: false,
+            past_writes: Arc::default(),
             starts,
             log_hashes: OnceLock::new(),
         }

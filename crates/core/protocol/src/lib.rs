@@ -22,7 +22,7 @@ mod random;
 mod serde_message;
 pub mod settings;
 mod spec;
-mod subject;
+pub mod subject;
 mod time;
 mod view;
 mod wire;
@@ -53,7 +53,7 @@ pub use random::{Random, RandomStream, derive_seed, seeded_rng};
 pub use serde_message::{Identity, SerdeMessage};
 pub use settings::{Declaration, Preset, Settings};
 pub use spec::{ClusterShape, Footprint, PacketRates, ProtocolSpec};
-pub use subject::{Features, Observations, Subject, SubjectKind, SuspicionTimeout, SyncStrategyInfo, WarmUp};
+pub use subject::{Features, Observations, Subject, SubjectKind};
 pub use time::Time;
 pub use view::{Counter, KeyExpiry, QueueStats, Status, StoredState, View};
 pub use wire::{

@@ -23,65 +23,149 @@ pub struct Subject {
     /// The protocol period: the interval between probes or heartbeats, or the gossip interval if there is no
     /// failure detector.
     pub period: Duration,
-    /// The direct probe timeout, if the protocol uses probes.
-    pub probe_timeout: Option<Duration>,
-    /// The interval between gossip rounds.
-    pub gossip_interval: Duration,
-    /// The number of peers in each round that spreads writes, if the protocol has such rounds.
-    pub fanout: Option<usize>,
-    /// How long a suspected node has to answer, if the protocol has a fixed timeout.
-    pub suspicion_timeout: Option<SuspicionTimeout>,
-    /// The sync strategy, if the protocol offers a choice.
-    pub sync: Option<SyncStrategyInfo>,
-    /// The interval of full-state transfers, if nodes add those to their sync strategy.
-    pub full_sync_interval: Option<Duration>,
-    /// How long all periodic traffic takes to start. No warm-up is shorter.
-    pub idle_warm_up: Option<Arc<dyn WarmUp>>,
-    /// How long traffic takes to level off after the first write. This only extends a default warm-up.
-    pub write_warm_up: Option<Arc<dyn WarmUp>>,
-    /// How long a vote for a leader remains valid, if the protocol has elections.
-    pub election_lease: Option<Duration>,
-    /// How long an adaptive failure detector needs to learn typical arrival intervals, or zero with fixed
-    /// timeouts. After a warm boot it must start out trained (see
-    /// [`WarmBoot::is_long_running`](crate::WarmBoot::is_long_running)).
-    pub detector_warm_up: Duration,
-    /// Whether `detector_warm_up` is a guess, because a program's recipe doesn't set `fixed_detector`.
-    pub detector_warm_up_is_assumed: bool,
+    /// How it detects failures.
+    pub detector: Detector,
+    /// How nodes join, leave and choose a leader.
+    pub membership: Membership,
+    /// How writes spread.
+    pub gossip: Gossip,
+    /// What nodes store.
+    pub state: State,
+    /// How long its traffic takes to settle.
+    pub warm_up: WarmUps,
+    /// What users should know about it.
+    pub notes: Notes,
+}
 
+/// A duration that users can set, with the key that a hint should name.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Timing {
+    /// Its path in a scenario, such as `node.timeout`.
+    pub key: &'static str,
+    /// Its value.
+    pub duration: Duration,
+}
+
+/// The failure detector of a [`Subject`].
+#[derive(Clone, Debug, Default)]
+pub struct Detector {
+    /// The timing of direct probes, if it uses probes.
+    pub probes: Option<Probes>,
+    /// How long a suspected node has to answer, if the timeout is fixed.
+    pub suspicion_timeout: Option<SuspicionTimeout>,
+    /// How long an adaptive detector needs to learn typical arrival intervals, or zero with fixed timeouts. After
+    /// a warm boot it must start out trained (see
+    /// [`WarmBoot::is_long_running`](crate::WarmBoot::is_long_running)).
+    pub warm_up: Duration,
+    /// Whether `warm_up` is a guess, because a program's recipe doesn't set `fixed_detector`.
+    pub warm_up_is_assumed: bool,
+}
+
+/// The timing of direct probes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Probes {
+    /// The time from one probe to the next, which should exceed the timeout.
+    pub interval: Timing,
+    /// How long a node waits for an ack.
+    pub timeout: Timing,
+}
+
+/// The membership protocol of a [`Subject`].
+#[derive(Clone, Debug, Default)]
+pub struct Membership {
     /// Whether nodes have a partial view, as in HyParView, and so have joined once they know one member.
     pub has_partial_view: bool,
     /// Whether members keep contacting the seed nodes after joining.
     pub uses_seeds: bool,
+    /// The longest a graceful leave can take, from [`Command::Leave`](crate::Command::Leave) to the last
+    /// message. The node is stopped 5 s after that.
+    pub leave_time: Duration,
+    /// How long a vote for a leader remains valid, if the protocol has elections.
+    pub election_lease: Option<Timing>,
+}
+
+/// How a [`Subject`] spreads writes.
+#[derive(Clone, Debug, Default)]
+pub struct Gossip {
+    /// The interval between gossip rounds.
+    pub interval: Duration,
+    /// The number of peers in each round that spreads writes, if the protocol has such rounds.
+    pub fanout: Option<usize>,
+    /// The sync strategy, if the protocol offers a choice.
+    pub sync: Option<SyncStrategyInfo>,
+    /// The interval of full-state transfers, if nodes add those to their sync strategy.
+    pub full_sync_interval: Option<Duration>,
     /// Whether every [`Delta`](crate::MessageCategory::Delta) message carries exactly one write, which lets
     /// results report copies per write.
     pub sends_single_writes: bool,
-    /// Whether writes are transient events rather than stored state. If so, the cluster starts without data.
-    pub writes_are_events: bool,
-    /// Whether a warm boot gives writers the versions they would have reached after `cluster.age`. Identical
-    /// versions would compress unrealistically well.
-    pub preloads_write_history: bool,
+    /// Whether a node that misses a write might never receive it, because there is no anti-entropy.
+    pub may_lose_writes: bool,
     /// Whether messages are compressed with zstd, with the savings reflected in their
     /// [`MessageSizes`](crate::MessageSizes).
     pub uses_zstd: bool,
-    /// Whether nodes need a [`ClusterShape::dictionary`](crate::ClusterShape::dictionary).
-    pub uses_dictionary: bool,
+    /// If nodes need a [`ClusterShape::dictionary`](crate::ClusterShape::dictionary), the key that asks for it.
+    pub dictionary_key: Option<&'static str>,
+}
+
+impl Gossip {
+    /// The interval between the rounds that spread writes.
+    pub fn round_interval(&self) -> Duration {
+        self.sync.and_then(|sync| sync.interval).map_or(self.interval, |interval| interval.duration)
+    }
+}
+
+/// What the nodes of a [`Subject`] store.
+#[derive(Clone, Debug, Default)]
+pub struct State {
+    /// Whether writes are transient events rather than stored state. If so, nodes own no keys at the start.
+    pub writes_are_events: bool,
+    /// What nodes remember of the writes before a warm boot.
+    pub history: Option<History>,
     /// Whether nodes in one process share the memory for identical state.
-    pub shares_state_memory: bool,
+    pub shares_memory: bool,
     /// Maximum value length in bytes, or `None` for [`MAX_VALUE_BYTES`](crate::MAX_VALUE_BYTES).
     pub write_bytes_max: Option<usize>,
     /// The reason for `write_bytes_max`, such as `in a user event of 512 bytes`. It follows the limit in
     /// error messages and may be empty.
     pub write_limit_reason: &'static str,
-    /// Whether a node that misses a write might never receive it. True unless the protocol is known to have
-    /// anti-entropy.
-    pub may_lose_writes: bool,
     /// When nodes drop keys by design. The final consistency check ignores those keys.
     pub key_expiry: KeyExpiry,
-    /// The longest a graceful leave can take, from [`Command::Leave`](crate::Command::Leave) to the last
-    /// message. The node is stopped 5 s after that.
-    pub leave_time: Duration,
+}
 
-    /// The name and version of the implementation that this protocol models, if any.
+/// What is left of the writes of a cluster that has run for `cluster.age`. A warm boot provides it, so that
+/// traffic is steady from the start.
+#[derive(Clone, Debug)]
+pub enum History {
+    /// The version of each writer. Identical versions would compress unrealistically well.
+    Versions,
+    /// The last value of each key, in [`WarmBoot::past_writes`](crate::WarmBoot::past_writes).
+    LastValues,
+    /// The latest writes, in [`WarmBoot::past_writes`](crate::WarmBoot::past_writes).
+    Log(Arc<dyn WriteLog>),
+}
+
+/// A bounded log of writes, which nodes resend in their [`Members`](crate::MessageCategory::Members) messages.
+pub trait WriteLog: Debug + Send + Sync {
+    /// How many writes it holds once it is full. `burst_writes` is how many arrive at once, or 0 without bursts.
+    fn capacity(&self, writers: usize, writes_per_second: f64, burst_writes: f64) -> usize;
+
+    /// How often each node starts an exchange of the log.
+    fn exchange_interval(&self, nodes: usize) -> Duration;
+}
+
+/// How long the traffic of a [`Subject`] takes to settle.
+#[derive(Clone, Debug, Default)]
+pub struct WarmUps {
+    /// Until all periodic traffic has started. No warm-up is shorter.
+    pub idle: Option<Arc<dyn WarmUp>>,
+    /// From the first write until traffic levels off. This only extends a default warm-up.
+    pub writes: Option<Arc<dyn WarmUp>>,
+}
+
+/// What results and commands say about a [`Subject`].
+#[derive(Clone, Debug, Default)]
+pub struct Notes {
+    /// The name and version of the implementation that it models, if any.
     pub model_of: Option<&'static str>,
     /// A notice, printed with every result, about what the model or the measurement omits.
     pub limitations: Option<&'static str>,
@@ -90,8 +174,8 @@ pub struct Subject {
 }
 
 impl Subject {
-    /// The [`leave_time`](Self::leave_time) assumed for external programs and libraries. Serf needs up to 11
-    /// s.
+    /// The [`leave_time`](Membership::leave_time) assumed for external programs and libraries. Serf needs up to
+    /// 11 s.
     pub const ASSUMED_LEAVE_TIME: Duration = Duration::from_secs(15);
 
     /// Whether the nodes are a library or a program.
@@ -101,7 +185,7 @@ impl Subject {
 
     /// Whether the nodes keep state, but can only be given it through writes.
     pub fn is_external_store(&self) -> bool {
-        self.is_external() && !self.writes_are_events
+        self.is_external() && !self.state.writes_are_events
     }
 }
 
@@ -200,7 +284,7 @@ pub struct SyncStrategyInfo {
     /// A one-sentence summary of what nodes send.
     pub description: &'static str,
     /// The interval between rounds, or `None` if writes are pushed as they happen.
-    pub interval: Option<Duration>,
+    pub interval: Option<Timing>,
 }
 
 /// The shortest time from suspecting a member to declaring it dead.

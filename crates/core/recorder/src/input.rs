@@ -35,14 +35,12 @@ pub struct BootResult {
     pub wire_bytes_per_node: f64,
     /// Set if the initial state of a library or program didn't reach all nodes.
     pub preload_problem: Option<Problem>,
-    /// The relative change in traffic between the last two windows, unless the traffic became steady.
-    pub unsteady_change: Option<f64>,
 }
 
 /// Whether a node has joined the cluster.
 /// `alive` is the number of live members that it knows, and `nodes` the size of the cluster.
 pub const fn is_member(subject: &Subject, alive: usize, nodes: usize) -> bool {
-    if subject.has_partial_view { alive > 1 || nodes == 1 } else { alive == nodes }
+    if subject.membership.has_partial_view { alive > 1 || nodes == 1 } else { alive == nodes }
 }
 
 /// How far a run got.

@@ -6,6 +6,7 @@
 
 mod collector;
 mod input;
+mod moments;
 mod recorder;
 mod time;
 mod traffic;

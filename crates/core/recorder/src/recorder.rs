@@ -98,7 +98,7 @@ impl<'a> Recorder<'a> {
         truth.writes.measures_latency_from_issue = case.mode() == Mode::Programs;
         truth.writes.tracks_keys = case.subject().is_external_store();
         truth.writes.expects_new_nodes = !case.is_stable();
-        truth.writes.expire_on_restart = case.subject().key_expiry.after_restart;
+        truth.writes.expire_on_restart = case.subject().state.key_expiry.after_restart;
         if case.workload.measured_nodes == MeasuredNodes::Healthy {
             truth.writes.ignored_nodes = truth.faults.all_targets();
         }
@@ -339,7 +339,7 @@ impl<'a> Recorder<'a> {
     fn record_leave(&mut self, node: NodeId, at: Time) {
         self.truth.keys.record_leave(node, at);
         // We don't know how long a library or program keeps a departed node's keys.
-        let retention = self.case.subject().key_expiry.after_leave;
+        let retention = self.case.subject().state.key_expiry.after_leave;
         if retention.is_some() || self.case.subject().is_external_store() {
             self.truth.writes.record_leave(node, at, retention.unwrap_or_default());
             self.truth.bootstrap.forget_writer(node);
@@ -348,7 +348,7 @@ impl<'a> Recorder<'a> {
     }
 
     fn record_node_up(&mut self, node: NodeId, at: Time) {
-        if self.case.subject().key_expiry.after_restart {
+        if self.case.subject().state.key_expiry.after_restart {
             self.collectors.catch_up.expire(at, node);
         }
 

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use rumormill_net::TrafficCounters;
 use rumormill_protocol::{Counter, MessageCategory, NodeId};
-use rumormill_results::{ConvergenceWindow, FleetResult, Histogram, NodeTraffic, TransportCounts};
+use rumormill_results::{ConvergenceWindow, FleetResult, Histogram, NodeTraffic, TransportCounts, Trend};
 use rumormill_scenario::{Case, FaultKind};
 
 use crate::{
@@ -58,6 +58,9 @@ pub(crate) struct IntervalCounts {
 /// Control messages, which help to disseminate writes but don't carry them.
 pub(crate) const CONTROL: [MessageCategory; 3] =
     [MessageCategory::Announce, MessageCategory::Pull, MessageCategory::Digest];
+
+/// If joins and leaves are meant to change the cluster's size by more than this, its traffic changes too.
+const RESIZED_FRACTION: f64 = 0.1;
 
 /// A cluster without any messages for this time is silent.
 const MIN_SILENCE: Duration = Duration::from_secs(10);
@@ -147,7 +150,7 @@ impl<'a> Traffic<'a> {
     /// Copies of a write beyond the first, per node that applied it.
     /// If a message can carry several writes, the receivers count the copies, and otherwise the senders.
     pub(crate) fn duplicates(&self, traffic_counters: &TrafficCounters, applied: u64) -> Option<f64> {
-        let is_single = self.case.subject().sends_single_writes;
+        let is_single = self.case.subject().gossip.sends_single_writes;
         let copies = if is_single {
             traffic_counters.messages[MessageCategory::Delta.index()]
         } else {
@@ -173,6 +176,29 @@ impl<'a> Traffic<'a> {
                 at.duplicates_per_write = duplicates;
             }
         }
+    }
+
+    /// The traffic in each part of the phase, unless the scenario varies it on purpose.
+    pub(crate) fn trend(&self) -> Option<Trend> {
+        let case = self.case;
+        let is_scheduled = !case.faults.is_empty() || !case.stages.is_empty() || !case.writes.is_empty();
+        let net_joins = (case.workload.joins_per_second - case.workload.leaves_per_second) * self.seconds();
+        let is_resized = net_joins.abs() > RESIZED_FRACTION * case.cluster.nodes as f64;
+        let is_complete = self.parts.len() == SNAPSHOT_INTERVALS;
+        if is_scheduled || is_resized || case.workload.trace.is_some() || !is_complete {
+            return None;
+        }
+
+        let per_node = |count: &dyn Fn(&IntervalCounts) -> u64| {
+            let rate = |part: &IntervalCounts| count(part) as f64 / part.node_seconds;
+            self.parts.iter().map(|part| if part.node_seconds > 0.0 { rate(part) } else { 0.0 }).collect()
+        };
+        let memory = case.subject().state.key_expiry.after_leave.unwrap_or_default();
+        Some(Trend {
+            bandwidth: per_node(&|part| part.traffic_counters.wire_bytes(case.network.ip)),
+            deliveries: per_node(&|part| part.applied_writes),
+            churn_memory_seconds: changes_traffic(case).then_some(memory.as_secs_f64()),
+        })
     }
 
     /// The time in the measured phase after which no node sent anything. `None` if that was less than 10 s

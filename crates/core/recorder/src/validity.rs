@@ -1,10 +1,11 @@
 //! Decides whether a run's metrics can be trusted.
 //!
 //! A rule is a function that reads the [`Facts`] and may return a [`Problem`], with its severity, code and text.
+//! It warns only if something went wrong or a figure may be off by more than about 10%, and names one remedy.
 
 mod agreement;
 mod completeness;
-pub(crate) mod drift;
+mod drift;
 mod hosts;
 mod machine;
 mod setup;
@@ -27,34 +28,34 @@ pub use machine::{
     LAG_WARNING_US, MEMORY_STALL_SATURATED_FRACTION, MEMORY_STALL_WARNING_FRACTION,
 };
 
+/// A figure that may be off by more than this fraction deserves a warning.
+const MAX_ERROR: f64 = 0.1;
+
 type Rule = fn(&Facts<'_>) -> Option<Problem>;
 
 /// The rules for a run, in the order of their warnings. They follow those on missing data and the machine.
 const RULES: &[Rule] = &[
     completeness::rejected_writes,
     completeness::diverged,
-    transport::uplink_drops,
-    transport::downlink_drops,
+    transport::full_link,
+    transport::full_cpu,
     machine::refused_packets,
     transport::oversized_datagrams,
-    transport::writes_behind_members,
-    transport::long_queues,
-    transport::send_queue_overflow,
+    transport::backlog,
     agreement::no_leader,
     agreement::two_leaders,
     agreement::conflicting_decisions,
+    unfinished::split_cluster,
     unfinished::events,
-    setup::unsteady_traffic,
-    setup::nondeterministic,
     setup::short_probe_timeout,
     setup::cold_detector,
-    setup::replaced_seeds,
     transport::byte_count_mismatch,
     transport::sync_behind,
     |facts| facts.collectors.throughput.edge_effect(facts.end, facts.run),
     |facts| facts.collectors.consistency.dead_data(),
-    drift::drift,
-    transport::handshakes,
+    drift::resent_state,
+    drift::filling_history,
+    transport::first_handshakes,
 ];
 
 const MISSING_DATA: &[Rule] = &[
@@ -65,15 +66,8 @@ const MISSING_DATA: &[Rule] = &[
     completeness::nothing_measured,
 ];
 
-const PLATFORM: &[Rule] = &[
-    hosts::shared_host,
-    hosts::slow_coordinator,
-    hosts::late_actions,
-    hosts::network_loss,
-    hosts::clock_uncertainty,
-    transport::cpu_drops,
-    transport::cpu_not_modeled,
-];
+const PLATFORM: &[Rule] =
+    &[hosts::late_actions, hosts::network_loss, hosts::clock_uncertainty, transport::cpu_not_modeled];
 
 /// Decides whether a run's metrics can be trusted.
 pub(crate) fn validate(facts: &Facts<'_>) -> Verdict {
@@ -84,7 +78,7 @@ pub(crate) fn validate(facts: &Facts<'_>) -> Verdict {
 pub(crate) fn validate_crash_round(facts: &Facts<'_>) -> Verdict {
     facts.verdict(
         &[completeness::interrupted, completeness::lost_nodes],
-        &[unfinished::failures, setup::short_probe_timeout, setup::cold_detector],
+        &[transport::full_cpu, unfinished::failures, setup::cold_detector],
     )
 }
 

@@ -8,6 +8,7 @@ mod outcomes;
 mod recording;
 mod series;
 mod transport;
+mod trend;
 
 use std::collections::BTreeMap;
 
@@ -19,6 +20,7 @@ use crate::{CensoredHistogram, Metric, MetricGroup, Metrics, Point, Value, Verdi
 
 pub use self::{
     anomaly::*, conditions::*, details::*, fleet::*, outcomes::*, recording::*, series::*, transport::*,
+    trend::*,
 };
 
 /// A latency is invalid if the machine accounts for more than this fraction of it, and for more than

@@ -5,6 +5,7 @@ mod aggregate;
 mod bottleneck;
 mod builder;
 mod differences;
+mod drift;
 mod health;
 mod invocation;
 mod load;
@@ -149,7 +150,7 @@ pub struct Row {
     pub point: Point,
     /// `INVALID` or `STOPPED` if any run is, and otherwise the outcome of the row's thresholds.
     pub status: Status,
-    /// The warning codes of its runs.
+    /// The codes of all problems of its runs, including those that [`Summary::warnings`] attributes to another.
     pub warnings: Vec<String>,
     /// What was measured, or `None` if no run produced a result.
     pub conditions: Option<Conditions>,

@@ -1,11 +1,13 @@
 //! What can go wrong in a run, whether it invalidates the metrics, and how the warnings of many runs merge.
 
+mod advice;
+mod causes;
 mod problem;
 mod verdict;
 
 use serde::{Deserialize, Serialize};
 
-pub use self::{problem::*, verdict::*};
+pub use self::{advice::*, problem::*, verdict::*};
 
 /// A problem that occurred in at least one run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -22,16 +24,23 @@ pub struct Warning {
     pub rows: Vec<String>,
 }
 
-/// One warning per code and severity, starting with those that invalidate a run. `runs` pairs each verdict
-/// with its row's name.
+/// One warning per cause and severity, starting with those that invalidate a run. `runs` pairs each verdict
+/// with its row's name, and lists the runs of a row together.
 pub fn merge_warnings(runs: &[(String, &Verdict)]) -> Vec<Warning> {
+    let mut problems = Vec::new();
+    for row in runs.chunk_by(|left, right| left.0 == right.0) {
+        let mut of_row: Vec<_> = row.iter().map(|(_, verdict)| verdict.warnings.clone()).collect();
+        causes::keep_root_causes(&mut of_row);
+        problems.append(&mut of_row);
+    }
+
     let mut merged: Vec<Warning> = Vec::new();
-    for (row, verdict) in runs {
-        for diagnostic in &verdict.warnings {
+    for ((row, _), problems) in runs.iter().zip(&problems) {
+        for diagnostic in problems {
             let invalidates = diagnostic.invalidates;
 
             // A run can report a code several times, for example once per lost host.
-            let same_code = verdict.warnings.iter().filter(|other| other.is_like(diagnostic));
+            let same_code = problems.iter().filter(|other| other.is_like(diagnostic));
             let text = same_code.map(|other| other.text.as_str()).collect::<Vec<_>>().join(" ");
 
             let is_same =

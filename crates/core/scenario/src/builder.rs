@@ -110,7 +110,11 @@ impl ScenarioBuilder {
 
     /// Returns warnings about settings that are valid but probably unintended.
     pub fn warnings(&self) -> Vec<String> {
-        self.subjects().into_iter().filter_map(|subject| subject.warning).chain(self.size_warning()).collect()
+        self.subjects()
+            .into_iter()
+            .filter_map(|subject| subject.notes.warning)
+            .chain(self.size_warning())
+            .collect()
     }
 
     /// Applies a TOML scenario on top of the current layers. Its keys override earlier values, and lists such

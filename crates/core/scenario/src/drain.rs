@@ -31,8 +31,7 @@ impl Scenario {
     fn longest_interval(&self) -> Duration {
         let mut interval = MIN_ROUND;
         for subject in self.subjects() {
-            let sync_interval = subject.sync.as_ref().and_then(|sync| sync.interval);
-            interval = interval.max(subject.period).max(sync_interval.unwrap_or(subject.gossip_interval));
+            interval = interval.max(subject.period).max(subject.gossip.round_interval());
         }
         interval
     }

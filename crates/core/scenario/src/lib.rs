@@ -14,6 +14,7 @@ mod drain;
 mod fault;
 mod fidelity;
 mod group;
+mod history;
 pub mod key;
 mod keys;
 pub mod limits;

@@ -84,7 +84,7 @@ fn cluster(scenario: &Scenario) -> Result<(), Error> {
 fn state(scenario: &Case) -> Result<(), Error> {
     let cluster = &scenario.cluster;
     let nodes = scenario.total_nodes();
-    if scenario.subject().writes_are_events || scenario.traced_workload().is_some() {
+    if scenario.subject().state.writes_are_events || scenario.traced_workload().is_some() {
         return Ok(());
     }
 

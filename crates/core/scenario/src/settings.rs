@@ -19,7 +19,7 @@ use smart_default::SmartDefault;
 use toml::Table;
 
 use crate::{
-    BackendKind, Boot, Clock, ClusterSettings, Fault, Fidelity, FixedWrites, Group, NetworkSettings,
+    BackendKind, Clock, ClusterSettings, Fault, Fidelity, FixedWrites, Group, NetworkSettings,
     ProtocolSettings, RUMORMILL, WorkloadSettings, WriteStage, Zone, matrix, name::Name, paths,
     topology::Topology, trace, window::Window, workload::sizes,
 };
@@ -114,13 +114,6 @@ impl Scenario {
     /// The code under test as each group configures it, and then as the other nodes do.
     pub fn subjects(&self) -> impl Iterator<Item = &Subject> {
         self.groups.iter().map(|group| &group.node.subject).chain([self.subject()])
-    }
-
-    /// How long the workload is assumed to have run before the boot, or `None` if nodes start without a history.
-    pub fn assumed_age(&self) -> Option<Duration> {
-        let has_history = self.subject().preloads_write_history && self.cluster.boot == Boot::Warm;
-        let recorded = self.traced_workload().and_then(|trace| trace.outline.age);
-        has_history.then(|| self.cluster.age.min(recorded.unwrap_or(Duration::MAX)))
     }
 
     /// Serializes the scenario as TOML from which the builder creates an equal scenario.

@@ -123,7 +123,7 @@ pub fn is_used(case: &Case, path: &str) -> bool {
     let workload = &case.workload;
     let subject = case.subject();
     let writes = case.has_writes();
-    let has_state = !subject.writes_are_events;
+    let has_state = !subject.state.writes_are_events;
     let has_values = has_state && case.cluster.keys_per_node > 0;
     let has_generated_values = case.traced_workload().is_none_or(|trace| trace.outline.has_generated_values);
     // Either size may have been derived from the other.
@@ -137,7 +137,7 @@ pub fn is_used(case: &Case, path: &str) -> bool {
         ("", "fidelity") | ("fault", "drain_per_packet") | ("cluster", "cpu_per_packet") => {
             case.mode().is_simulated()
         }
-        ("cluster", "seeds") => has_joins(case) || subject.uses_seeds,
+        ("cluster", "seeds") => has_joins(case) || subject.membership.uses_seeds,
 
         ("cluster", "keys_per_node" | "state_bytes" | "constant_bytes" | "owners") => has_state,
         ("cluster", "value_bytes") => has_values || has_one_size && case.uses_write_bytes(),

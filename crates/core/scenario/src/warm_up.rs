@@ -17,7 +17,7 @@ impl ScenarioBuilder {
 
     pub(crate) fn warm_up(&self, scenario: &Scenario) -> Duration {
         // Whatever is compared with a slow starter waits as long, to keep the comparison fair.
-        let idle = self.subjects().into_iter().filter_map(|subject| subject.idle_warm_up);
+        let idle = self.subjects().into_iter().filter_map(|subject| subject.warm_up.idle);
         let idle = idle.map(|estimate| estimate.warm_up(scenario.cluster.nodes, 0.0));
         let shortest = idle.fold(scenario.phases.warm_up, Duration::max);
         if self.sets_warm_up() || self.shortest_warm_up.is_none() {
@@ -43,7 +43,7 @@ impl Scenario {
             return Duration::ZERO;
         }
 
-        let estimates = self.subjects().filter_map(|subject| subject.write_warm_up.as_ref());
+        let estimates = self.subjects().filter_map(|subject| subject.warm_up.writes.as_ref());
         estimates.map(|estimate| estimate.warm_up(self.cluster.nodes, rate)).max().unwrap_or_default()
     }
 }

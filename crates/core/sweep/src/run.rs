@@ -183,7 +183,7 @@ impl<'a> Sweep<'a> {
         let all = self.variants.iter().enumerate();
         let rows = all.filter(|(_, other)| other.name == *name && other.point.without_backend() == shared);
         if let Some(results) = rows.map(|(index, _)| self.backends.get(&index)).collect::<Option<Vec<_>>>() {
-            self.builder.add_differences(&differences(&results, case.subject().gossip_interval));
+            self.builder.add_differences(&differences(&results, case.subject().gossip.interval));
         }
     }
 }

@@ -279,7 +279,7 @@ fn figures(run: &Run) -> String {
         parts.push("missing writes".to_owned());
     }
     if !run.verdict.warnings.is_empty() {
-        parts.push(counted(run.verdict.warnings.len(), "warning"));
+        parts.push(counted(run.verdict.count_causes(), "warning"));
     }
     parts.join(", ")
 }

@@ -9,7 +9,7 @@ use rumormill_protocol::{
     Transport, Value, View, WarmBoot, seeded_rng,
 };
 
-use crate::writes::WriteStore;
+use crate::{codec::KeyWrite, writes::WriteStore};
 
 mod config;
 mod detector;
@@ -57,7 +57,7 @@ const BYTES_PER_MEMBER: f64 = 100.0;
 ///
 /// # Writes
 /// A write sets an application state, such as the schema version. A restart replaces all of a node's
-/// states.
+/// states. After a warm boot, a node already has those that it would have set in `cluster.age`.
 ///
 /// # Differences from Cassandra
 /// There is no shadow round or streaming, and `LOAD` never changes. A leaving node only announces its
@@ -84,6 +84,8 @@ pub struct Cassandra {
     convicts_from: Time,
     /// The writes of each member's latest generation.
     writes: WriteStore,
+    /// The node's own writes from before the boot that it hasn't replaced yet.
+    past_writes: Vec<KeyWrite>,
     writes_received: u64,
 }
 
@@ -140,6 +142,7 @@ impl Protocol for Cassandra {
             checked_at: None,
             convicts_from: Time::ZERO,
             writes: WriteStore::default(),
+            past_writes: Vec::new(),
             writes_received: 0,
         }
     }
@@ -244,6 +247,9 @@ impl Cassandra {
             self.links.add_open(contact.id);
         }
         self.alive = warm.members.len();
+
+        let own = warm.past_writes.iter().filter(|write| write.dot.writer == self.start.me);
+        self.past_writes = own.map(KeyWrite::from_entry).collect();
     }
 
     fn join(&mut self, now: Time, seeds: Vec<NodeId>) {
@@ -318,6 +324,7 @@ impl Cassandra {
         let event = match written {
             Ok(entry) => {
                 self.own_version().writes += 1;
+                self.past_writes.retain(|past| past.key != entry.key);
                 Event::Wrote { request_id, dot: entry.dot }
             }
             Err(rejection) => Event::Rejected { request_id, rejection },
@@ -348,7 +355,8 @@ impl View for Cassandra {
     }
 
     fn stored_bytes(&self, writer: NodeId) -> Option<usize> {
-        Some(self.writes.value_bytes(writer))
+        let past = self.past_writes.iter().filter(|_| writer == self.start.me);
+        Some(self.writes.value_bytes(writer) + past.map(|write| write.value.len()).sum::<usize>())
     }
 
     fn stored_state(&self) -> Option<StoredState<'_>> {

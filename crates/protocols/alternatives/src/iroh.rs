@@ -17,6 +17,7 @@ use rumormill_protocol::{
     RejectReason, Settings, StartParams, Status, Subject, Time, View, WarmBoot, Wire, put_address, put_bytes,
     put_varint, seeded_rng,
     settings::{ByteSize, Integer, Interval},
+    subject::{self, Gossip, Membership},
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -48,13 +49,19 @@ pub struct IrohSettings {
 impl Settings for IrohSettings {
     fn subject(&self) -> Subject {
         Subject {
-            gossip_interval: Config::default().broadcast.dispatch_timeout,
-            has_partial_view: true,
             reports: Observations::default() - Observations::FAILURE_DETECTION,
-            sends_single_writes: true,
-            writes_are_events: true,
-            may_lose_writes: true,
-            write_bytes_max: Some(self.max_message_size - MAX_WRITE_OVERHEAD_BYTES - KEY_BYTES),
+            membership: Membership { has_partial_view: true, ..Membership::default() },
+            gossip: Gossip {
+                interval: Config::default().broadcast.dispatch_timeout,
+                sends_single_writes: true,
+                may_lose_writes: true,
+                ..Gossip::default()
+            },
+            state: subject::State {
+                writes_are_events: true,
+                write_bytes_max: Some(self.max_message_size - MAX_WRITE_OVERHEAD_BYTES - KEY_BYTES),
+                ..subject::State::default()
+            },
             ..Subject::default()
         }
     }

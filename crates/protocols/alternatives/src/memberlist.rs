@@ -269,7 +269,8 @@ impl Protocol for Memberlist {
         match (command, self.lifecycle) {
             (Command::WarmBoot(warm), NodeLifecycle::Idle) => {
                 self.table.load(warm.members.len(), &mut self.random);
-                self.serf.load(warm.members.len());
+                self.serf.load(warm.members.len(), &warm.past_writes);
+                self.user_messages.past = Arc::clone(&warm.past_writes);
                 self.written = self.written.max(warm.version(self.start.me));
                 self.warm = Some(warm);
                 self.begin(now);

@@ -5,6 +5,7 @@ use std::time::Duration;
 use rumormill_protocol::{
     Error, Settings, Subject, Time,
     settings::{Interval, Number},
+    subject::{Detector, Gossip, Probes, Timing},
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -54,8 +55,14 @@ impl Settings for BaselineTiming {
     fn subject(&self) -> Subject {
         Subject {
             period: self.protocol_period,
-            probe_timeout: Some(self.probe_timeout),
-            gossip_interval: self.protocol_period,
+            detector: Detector {
+                probes: Some(Probes {
+                    interval: Timing { key: "node.protocol_period", duration: self.protocol_period },
+                    timeout: Timing { key: "node.probe_timeout", duration: self.probe_timeout },
+                }),
+                ..Detector::default()
+            },
+            gossip: Gossip { interval: self.protocol_period, ..Gossip::default() },
             ..Subject::default()
         }
     }

@@ -18,7 +18,9 @@ pub use process::Purpose;
 use process::{Adapter, Greeting};
 use rumormill_protocol::{
     AnySpec, Configs, Declaration, Error, Footprint, MakeNode, NodeSetup, PoolConfig, Protocol, Settings,
-    Subject, SubjectKind, make_nodes, settings::Interval,
+    Subject, SubjectKind, make_nodes,
+    settings::Interval,
+    subject::{Gossip, Membership, State},
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -44,12 +46,11 @@ pub struct LibrarySettings {
 impl Settings for LibrarySettings {
     fn subject(&self) -> Subject {
         Subject {
-            period: self.period,
-            gossip_interval: self.period,
             kind: SubjectKind::Library,
             transport: Some(LibraryNode::TRANSPORT),
-            leave_time: Subject::ASSUMED_LEAVE_TIME,
-            may_lose_writes: true,
+            period: self.period,
+            membership: Membership { leave_time: Subject::ASSUMED_LEAVE_TIME, ..Membership::default() },
+            gossip: Gossip { interval: self.period, may_lose_writes: true, ..Gossip::default() },
             ..Subject::default()
         }
     }
@@ -79,7 +80,10 @@ struct Library {
 impl AnySpec for Library {
     fn declaration(&self) -> Declaration {
         let Greeting { keeps_state, settings } = self.adapter.greeting.clone().unwrap_or_default();
-        let describe = move |subject| Subject { writes_are_events: !keeps_state, ..subject };
+        let describe = move |subject| Subject {
+            state: State { writes_are_events: !keeps_state, ..State::default() },
+            ..subject
+        };
         let mut declaration = Declaration::new::<LibrarySettings>(&self.name, describe);
         declaration.text_keys.extend(settings.into_iter().map(|name| (name, None)));
         declaration

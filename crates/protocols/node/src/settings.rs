@@ -3,8 +3,12 @@
 use std::{sync::Arc, time::Duration};
 
 use rumormill_protocol::{
-    Error, Features, KeyExpiry, Preset, Settings, Subject, SuspicionTimeout, SyncStrategyInfo, choices,
+    Error, Features, KeyExpiry, Preset, Settings, Subject, choices,
     settings::{As, DAY, HOUR, Integer, Interval, Number, OptionalInterval, SECOND, Span, cluster_wide},
+    subject::{
+        Detector, Gossip, History, Membership, Notes, Probes, State, SuspicionTimeout, SyncStrategyInfo,
+        Timing, WarmUps,
+    },
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -351,45 +355,65 @@ impl Settings for NodeSettings {
             SuspicionTimeout::Logarithmic
         };
 
-        Subject {
-            fanout: match self.sync {
-                SyncStrategy::DELTA_TREE => None,
-                _ if definition.is_periodic => Some(self.fanout),
-                _ => Some(self.gossip_fanout),
-            },
-            suspicion_timeout: Some(scaling(config.min_suspicion_timeout(1))),
-            sync: Some(SyncStrategyInfo {
-                strategy: self.sync.name(),
-                description: definition.description,
-                interval: definition.is_periodic.then_some(self.sync_interval),
-            }),
-            full_sync_interval: config.full_sync_interval,
-            write_warm_up: Some(Arc::new(config)),
-            period: self.protocol_period,
-            probe_timeout: Some(self.probe_timeout),
-            gossip_interval: self.gossip_interval,
-            election_lease: (self.election == Election::Majority).then_some(self.election_lease),
-            supports: Features::all(),
-            preloads_write_history: true,
-            shares_state_memory: true,
-            // A node's clock may run up to twice as fast, and expiry times are rounded to whole seconds.
-            key_expiry: KeyExpiry {
-                after_leave: Some(self.expire_after.saturating_sub(Duration::from_secs(1)) / 2),
-                ..KeyExpiry::default()
-            },
-            uses_zstd: self.compression != CompressionMode::None,
-            uses_dictionary,
-            limitations: match (uses_dictionary, self.patches) {
-                (false, false) => None,
-                (true, false) => Some("Distributing the dictionary isn't counted."),
-                (false, true) => {
-                    Some("The initial state has no patches, so catching up gets more expensive over time.")
-                }
-                (true, true) => Some(
-                    "Distributing the dictionary isn't counted. The initial state has no patches, so catching \
+        let limitations = match (uses_dictionary, self.patches) {
+            (false, false) => None,
+            (true, false) => Some("Distributing the dictionary isn't counted."),
+            (false, true) => {
+                Some("The initial state has no patches, so catching up gets more expensive over time.")
+            }
+            (true, true) => Some(
+                "Distributing the dictionary isn't counted. The initial state has no patches, so catching \
                      up gets more expensive over time.",
-                ),
+            ),
+        };
+
+        Subject {
+            supports: Features::all(),
+            period: self.protocol_period,
+            detector: Detector {
+                probes: Some(Probes {
+                    interval: Timing { key: "node.protocol_period", duration: self.protocol_period },
+                    timeout: Timing { key: "node.probe_timeout", duration: self.probe_timeout },
+                }),
+                suspicion_timeout: Some(scaling(config.min_suspicion_timeout(1))),
+                ..Detector::default()
             },
+            membership: Membership {
+                election_lease: (self.election == Election::Majority)
+                    .then_some(Timing { key: "node.election_lease", duration: self.election_lease }),
+                ..Membership::default()
+            },
+            gossip: Gossip {
+                interval: self.gossip_interval,
+                fanout: match self.sync {
+                    SyncStrategy::DELTA_TREE => None,
+                    _ if definition.is_periodic => Some(self.fanout),
+                    _ => Some(self.gossip_fanout),
+                },
+                sync: Some(SyncStrategyInfo {
+                    strategy: self.sync.name(),
+                    description: definition.description,
+                    interval: definition
+                        .is_periodic
+                        .then_some(Timing { key: "node.sync_interval", duration: self.sync_interval }),
+                }),
+                full_sync_interval: config.full_sync_interval,
+                uses_zstd: self.compression != CompressionMode::None,
+                dictionary_key: uses_dictionary.then_some("node.compression"),
+                ..Gossip::default()
+            },
+            state: State {
+                history: Some(History::Versions),
+                shares_memory: true,
+                // A node's clock may run up to twice as fast, and expiry times are rounded to whole seconds.
+                key_expiry: KeyExpiry {
+                    after_leave: Some(self.expire_after.saturating_sub(Duration::from_secs(1)) / 2),
+                    ..KeyExpiry::default()
+                },
+                ..State::default()
+            },
+            warm_up: WarmUps { idle: None, writes: Some(Arc::new(config)) },
+            notes: Notes { limitations, ..Notes::default() },
             ..Subject::default()
         }
     }

@@ -18,8 +18,9 @@ mod rumor;
 use std::{fmt, time::Duration};
 
 use rumormill_protocol::{
-    ClusterShape, WarmUp,
+    ClusterShape,
     settings::{Syntax, Value, choice_schema},
+    subject::WarmUp,
 };
 use schemars::Schema;
 

@@ -43,7 +43,7 @@ pub(crate) fn run(args: CaseOptions, registry: &Registry) -> Result<u8, Error> {
     let mut builder = args.builder("compare", registry)?;
     if !has_chosen(&args, &builder) {
         // `node.preset` may select a further strategy.
-        let own = builder.subjects().into_iter().filter_map(|node| Some(node.sync?.strategy));
+        let own = builder.subjects().into_iter().filter_map(|node| Some(node.gossip.sync?.strategy));
         let strategies = SyncStrategy::COMPARED_BY_DEFAULT.map(SyncStrategy::name).into_iter().chain(own);
         builder.set_axis("node.sync", &distinct(strategies))?;
     }

@@ -105,7 +105,7 @@ pub(crate) fn run(args: &HuntArgs, registry: &Registry) -> Result<u8, Error> {
     let mut monitor = Monitor::open(args.output.quiet)?;
     let nodes = conditions.nodes();
     let is_slow = Hunt::is_slow(&scenario, nodes);
-    let limitations = scenario.subject().limitations;
+    let limitations = scenario.subject().notes.limitations;
     let hunt = Hunt {
         registry,
         conditions,

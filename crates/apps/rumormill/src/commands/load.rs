@@ -153,7 +153,7 @@ pub(crate) fn run(args: &LoadArgs, registry: &Registry) -> Result<u8, Error> {
 fn default_to_tree(builder: &mut ScenarioBuilder) -> Result<(), Error> {
     let protocol = builder.get("protocol").and_then(|name| name.as_str()).unwrap_or(RUMORMILL);
     let is_ours = protocol == RUMORMILL || protocol == programs::protocol("rumormill-node");
-    let mut strategies = builder.subjects().into_iter().filter_map(|node| node.sync);
+    let mut strategies = builder.subjects().into_iter().filter_map(|node| node.gossip.sync);
     if is_ours && strategies.all(|sync| sync.strategy == SyncStrategy::DEFAULT.name()) {
         builder.default_to(key::SYNC, SyncStrategy::DELTA_TREE.name())?;
     }

@@ -11,6 +11,7 @@
 //! it is checked before the random ones.
 
 mod accounting;
+mod advice;
 mod answers;
 mod equivalence;
 mod generator;

@@ -69,7 +69,9 @@ pub(crate) fn outputs_agree(outcome: &Outcome, summary: &Value) -> TestCaseResul
     let worst = STATUSES.into_iter().find(|(status, _)| lines.iter().any(|line| line["status"] == *status));
     prop_assert_eq!(Some((text(&summary["status"]), outcome.exit_code)), worst);
     let all_codes: BTreeSet<_> = lines.iter().flat_map(|line| line["warnings"].split_whitespace()).collect();
-    prop_assert_eq!(warnings(summary), all_codes);
+    // A cause stands for its symptoms.
+    prop_assert!(warnings(summary).is_subset(&all_codes));
+    prop_assert_eq!(warnings(summary).is_empty(), all_codes.is_empty());
 
     let footnotes: Vec<_> =
         items(&summary["warnings"]).iter().map(|warning| text(&warning["code"])).collect();
@@ -123,7 +125,11 @@ fn row_matches(row: &Row, line: &Row, footnotes: &[&str]) -> TestCaseResult {
         let markers = find_all(r"(\d+)", label).into_iter();
         let marked: BTreeSet<_> =
             markers.map(|marker| footnotes[marker.parse::<usize>().expect("digits") - 1]).collect();
-        prop_assert_eq!(marked, line["warnings"].split_whitespace().collect::<BTreeSet<_>>());
+        let codes: BTreeSet<_> = line["warnings"].split_whitespace().collect();
+        prop_assert!(
+            marked.is_subset(&codes) && marked.is_empty() == codes.is_empty(),
+            "{marked:?} for {codes:?}"
+        );
     }
 
     for (name, heading) in HEADINGS {

@@ -125,8 +125,8 @@ fn handshakes_indicate_a_short_warm_up_if_nodes_keep_all_connections() {
     let variant = &measure(dir.path(), "run --preset idle --on sim --sync rumor")[0];
     assert!(codes(variant).contains(&"short-warm-up"), "{}", variant["verdict"]);
     expect_test::expect![[r#"
-        QUIC handshakes made up # of the traffic because nodes were still connecting for the first time.
-        Increase phases.warm_up to measure the steady state.
+        QUIC handshakes made up # of the traffic because nodes were still connecting for the first time. Try
+        --set #
     "#]]
     .assert_eq(&messages(variant, "short-warm-up"));
 }

@@ -30,7 +30,7 @@ const RUNS: [&str; 8] = [
     ),
     concat!(
         "run --preset writes --values random --nodes 20 --seconds 40 --set protocol=memberlist --set \
-         workload.writes_per_second=1 ",
+         workload.writes_per_second=1 --set cluster.age=1m ",
         "--set network.loss=0.05 --set network.jitter=5ms --set network.rate=1mbit ",
         r#"--set fault=[{at="5s",kind="partition",for="10s",between=[[1,2,3],[7,8]]}]"#
     ),

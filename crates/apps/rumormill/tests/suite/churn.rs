@@ -1,6 +1,6 @@
 //! Simulated joins, leaves, restarts and clock errors on the command line.
 
-use crate::support::{codes, count, micros, number, run};
+use crate::support::{codes, count, micros, number, run, summary};
 
 /// All kinds of changes together, on a network with packet loss.
 const SCENARIO: &str = r#"
@@ -40,7 +40,8 @@ kind = "crash"
 nodes = 2
 "#;
 
-/// Full-state sync resends the keys of departed nodes until they expire.
+/// Full-state sync resends the keys of departed nodes until they expire. After three times that long, the mean is
+/// within 7% of the plateau.
 #[test]
 fn churn_drifts_until_departed_nodes_expire() {
     const SCENARIO: &str = r#"
@@ -50,10 +51,16 @@ workload = { joins_per_second = 0.5, leaves_per_second = 0.5, values = "random" 
 "#;
 
     let dir = tempfile::tempdir().expect("a temporary directory");
-    for (duration, retention, drifts) in [("30s", "60s", true), ("90s", "30s", true), ("60s", "3s", false)] {
+    for (duration, retention, drifts) in
+        [("30s", "60s", true), ("45s", "30s", true), ("90s", "30s", false), ("60s", "3s", false)]
+    {
         let retention = format!("node.expire_after={retention}");
-        let variant = run(dir.path(), SCENARIO, &["--duration", duration, "--set", &retention]);
-        assert_eq!(codes(&variant).contains(&"drift"), drifts, "{duration}, {retention}");
+        run(dir.path(), SCENARIO, &["--duration", duration, "--set", &retention]);
+        assert_eq!(
+            codes(&summary(&dir.path().join("out"))).contains(&"drift"),
+            drifts,
+            "{duration}, {retention}"
+        );
     }
 }
 
@@ -353,7 +360,7 @@ nodes = [0, 1, 2]
         let variant = run(dir.path(), SCENARIO, options);
         (
             count(&variant["details"]["membership"]["alive_entries"]),
-            codes(&variant).contains(&"replaced-seeds"),
+            variant["conditions"]["caveats"].to_string().contains("others stand in"),
         )
     };
     assert_eq!(views(&[]), (18, false), "each node knows its own three");

@@ -2,12 +2,9 @@
 
 use std::{fs, path::Path};
 
-use rumormill_results::units::percent;
 use serde_json::Value;
 
-use crate::support::{
-    codes, command, messages, normalized_stdout, number, over_idle, results, simulate, summary,
-};
+use crate::support::{codes, command, normalized_stdout, number, over_idle, results, simulate, summary};
 
 /// Runs a preset in virtual time. Returns the text and the variant of the first run.
 fn run(dir: &Path, options: &str) -> (String, Value) {
@@ -60,21 +57,15 @@ fn repetitions_have_a_narrow_table_without_empty_rows() {
 }
 
 #[test]
-fn the_warning_about_handshakes_has_their_measured_fraction() {
+fn costly_handshakes_are_a_caveat_with_their_measured_share() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let (text, variant) = run(dir.path(), "--preset crash --nodes 50 --sync rumor --set fault.nodes=20");
-    assert_eq!(codes(&variant), ["handshake-overhead"]);
-    expect_test::expect![[r#"
-        QUIC handshakes made up # of the traffic because nodes kept dialing crashed peers # of # attempts
-        failed). Allow for this overhead when comparing with a system that uses plain UDP.
-    "#]]
-    .assert_eq(&messages(&variant, "handshake-overhead"));
+    assert_eq!(codes(&variant), [""; 0]);
 
     let metrics = &variant["metrics"];
-    let fraction =
-        percent(number(&metrics["bandwidth-for-quic-handshake"]) / number(&metrics["bandwidth-mean"]));
-    let on_one_line = text.split_whitespace().collect::<Vec<_>>().join(" ");
-    assert!(on_one_line.contains(&fraction), "{text}");
+    let share = number(&metrics["bandwidth-for-quic-handshake"]) / number(&metrics["bandwidth-mean"]);
+    let caveat = format!("{:.0}% of the bandwidth of rumor is QUIC handshakes", 100.0 * share);
+    assert!(text.contains(&caveat), "{text}");
 }
 
 /// Phi accrual has to learn the heartbeat interval, so a new cluster behaves differently from an old one.

@@ -68,7 +68,7 @@ fn a_full_downlink_loses_packets_and_is_reported() {
         let variant = overloaded(r#"downlink_rate = "1mbit""#, protocol, &options);
         assert!(wire(&variant) > 50_000.0);
         assert!(count(&variant["details"]["transport"]["downlink_drops"]) > 0, "{protocol} {options:?}");
-        let warning = messages(&variant, "link-drops");
+        let warning = messages(&variant, "link-full");
         assert!(warning.contains("network.downlink_rate"), "{protocol} {options:?}: {}", variant["verdict"]);
     }
 }

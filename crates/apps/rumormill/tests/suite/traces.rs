@@ -142,7 +142,7 @@ fn a_late_burst_gives_a_lower_bound_until_the_suggested_duration_covers_it() {
     assert!(ratio.is_none() && text.contains("Begin the trace with a snapshot"), "{text}");
     assert!(normalized_stdout(&mut command(dir.path(), "diff out out"), 4).contains("only a lower bound"));
 
-    let suggestion = text.split("try --duration ").nth(1).and_then(|rest| rest.split(' ').next());
+    let suggestion = text.split("Try --duration ").nth(1).and_then(|rest| rest.split('.').next());
     let (text, ratio) = run(&format!("--duration {}", suggestion.expect("a hint")), 0);
     assert!(ratio.is_some(), "{text}");
 }

@@ -182,12 +182,6 @@ fn a_named_workload_suits_protocols_without_a_state_and_keeps_other_options() {
         ],
         [544.0, 0.4]
     );
-
-    // Cassandra starts empty and resends what it has, so its traffic grows.
-    assert_eq!(
-        codes(&result(dir.path(), "run --on sim --nodes 10 --protocol cassandra --workload config")),
-        ["drift"]
-    );
 }
 
 #[test]

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use rumormill_protocol::{Error, MessageCategory, NodeId};
 use rumormill_recorder::Recorder;
-use rumormill_results::{Phase, Problem, Run, Severity::Invalid, metric};
+use rumormill_results::{Phase, Problem, Run, Severity::Invalid, code, metric};
 use rumormill_scenario::Case;
 
 use super::{BootedCluster, COLLECT_INTERVAL, Runner, ending_of};
@@ -39,7 +39,7 @@ impl BootedCluster<'_> {
         if !has_recovered || live_nodes.len() < 2 {
             let text = "The crash round was skipped because the cluster had not recovered from its faults. \
                         Let every fault end, increase phases.cool_down, or set phases.crash_round to false.";
-            run.verdict.add(Problem::new(Invalid, "no-crash-round", text));
+            run.verdict.add(Problem::new(Invalid, code::NO_CRASH_ROUND, text));
             return Ok(());
         }
         let victims = case.crash_round_victims(&live_nodes);

@@ -27,13 +27,10 @@ const MAX_SAMPLE_BYTES: usize = 2 << 20;
 
 /// Checks that all nodes or none use a dictionary, and that there is enough data for one.
 pub(crate) fn check(case: &Case) -> Result<(), Error> {
-    let uses_dictionary = case.subject().uses_dictionary;
-    if case.subjects().any(|subject| subject.uses_dictionary != uses_dictionary) {
+    let Some(key) = case.subjects().find_map(|subject| subject.gossip.dictionary_key) else { return Ok(()) };
+    if case.subjects().any(|subject| subject.gossip.dictionary_key.is_none()) {
         return Err(Error::input("nodes with and without a dictionary can't talk to each other")
-            .hint("remove `group.node.compression`"));
-    }
-    if !uses_dictionary {
-        return Ok(());
+            .hint(format!("remove `group.{key}`")));
     }
 
     let samples = samples(case);
@@ -46,7 +43,7 @@ pub(crate) fn check(case: &Case) -> Result<(), Error> {
         );
         return Err(Error::input(problem).hint(format!(
             "supply at least {MIN_SAMPLES} values and {} with `--nodes`, `--state-size`, `--values` or a trace's \
-             initial state, or use `node.compression=zstd`",
+             initial state, or choose another `{key}`",
             units::bytes(MIN_SAMPLE_BYTES as f64)
         )));
     }
@@ -55,7 +52,7 @@ pub(crate) fn check(case: &Case) -> Result<(), Error> {
 
 /// Warns if the dictionary would hold more than a tenth of the state.
 pub(crate) fn problem(case: &Case) -> Option<Problem> {
-    let samples = case.subject().uses_dictionary.then(|| samples(case))?;
+    let samples = case.subject().gossip.dictionary_key.map(|_| samples(case))?;
     let training_bytes: u64 = samples.iter().map(|value| value.len() as u64).sum();
     let needed_bytes = SAMPLE_BYTES_ADVISED as u64;
     problem_if!(
@@ -71,9 +68,7 @@ pub(crate) fn problem(case: &Case) -> Option<Problem> {
 
 /// Returns the nodes' dictionary, if they use one. It depends only on the scenario, so each agent trains its own.
 pub(crate) fn train(case: &Case) -> Option<Vec<u8>> {
-    if !case.subject().uses_dictionary {
-        return None;
-    }
+    case.subject().gossip.dictionary_key?;
     zstd::dict::from_samples(&samples(case), DICTIONARY_BYTES).ok()
 }
 

@@ -34,6 +34,19 @@ impl Keys {
             .unwrap_or_else(|| KeyIndex::Private(random.random_range(0..self.private_count)))
     }
 
+    /// Every key, with the probability that [`draw`](Self::draw) picks it.
+    pub(super) fn probabilities(&self) -> impl Iterator<Item = (KeyIndex, f64)> {
+        let shared_fraction = if self.shared_count > 0 { self.shared_fraction } else { 0.0 };
+        let each = |count: u32, fraction: f64, key: fn(u32) -> KeyIndex| {
+            (0..count).map(move |number| (key(number), fraction / f64::from(count)))
+        };
+        each(self.private_count, 1.0 - shared_fraction, KeyIndex::Private).chain(each(
+            self.shared_count,
+            shared_fraction,
+            KeyIndex::Shared,
+        ))
+    }
+
     /// Picks a shared key for the next write, or returns `None` if it should use a private one.
     pub(super) fn draw_shared(&self, random: &mut Random) -> Option<KeyIndex> {
         let is_shared = self.shared_count > 0 && random.random_bool(self.shared_fraction);

@@ -4,7 +4,7 @@ use std::{cell::Cell, rc::Rc, time::Duration};
 
 use rumormill_coordinator::{BootedCluster, LiveStatus, Phase, Progress, Stall};
 use rumormill_node::NodeSettings;
-use rumormill_protocol::{Observations, Time};
+use rumormill_protocol::{Observations, Time, subject::Timing};
 use rumormill_results::{AnomalyKind, Run, Statistic, VerdictStatus, metric};
 use rumormill_scenario::{Case, Protocols, RUMORMILL, ScenarioBuilder};
 
@@ -116,7 +116,7 @@ fn nodes_with_partial_views_boot_and_detect_nothing() {
     let mut scenario = scenario("join", CRASH);
     scenario = scenario
         .derive(|settings| {
-            settings.node.subject.has_partial_view = true;
+            settings.node.subject.membership.has_partial_view = true;
             settings.node.subject.reports -= Observations::FAILURE_DETECTION;
         })
         .expect("valid settings");
@@ -239,16 +239,14 @@ fn neighbor_rotation_does_not_prevent_boot() {
 }
 
 #[test]
-fn traffic_that_never_settles_causes_a_warning() {
+fn traffic_that_never_settles_is_measured_anyway_and_shows_in_the_trend() {
     let mut cluster = FakeCluster::new(10);
     cluster.grows = true;
     let mut builder = builder();
     builder.set("cluster.nodes=10").expect("a valid setting");
     let variant = run_with(&builder.finish().expect("a valid scenario"), cluster, &mut Seen::default());
-    // After two seconds, traffic is 1.2² times as high.
-    // That is a change of 1 − 1 / 1.44.
-    assert!(variant.verdict.warnings[0].text.contains(" 30."), "{:?}", variant.verdict);
-    assert_eq!(variant.verdict.warnings[0].code, "unsteady-traffic");
+    let bandwidth = variant.details.trend.expect("a scenario without faults").bandwidth;
+    assert!(bandwidth[9] > 2.0 * bandwidth[0], "{bandwidth:?}");
 }
 
 #[test]
@@ -258,7 +256,7 @@ fn a_stall_only_affects_the_verdict_after_boot() {
         let [began, lasted] = [began, lasted].map(Duration::from_secs);
         let mut cluster = FakeCluster::new(10);
         cluster.stall = Some(Stall { began: Time::ZERO + began, lasted });
-        let verdict = run_with(&real_time_scenario("warm", ""), cluster, &mut Seen::default()).verdict;
+        let verdict = run_with(&real_time_scenario("join", ""), cluster, &mut Seen::default()).verdict;
         // The test machine may be busy, in which case the verdict also lists unrelated problems.
         let stall = verdict.warnings.iter().find(|warning| warning.code == "stall");
         assert_eq!(stall.map(|stall| stall.invalidates), Some(phase != "boot"), "{phase}: {verdict:?}");
@@ -499,7 +497,8 @@ fn consensus_is_reported_only_with_proposals() {
     scenario = scenario
         .derive(|settings| {
             (settings.workload.proposals_per_second, settings.workload.proposers) = (2.0, 3);
-            settings.node.subject.election_lease = Some(Duration::from_secs(4));
+            settings.node.subject.membership.election_lease =
+                Some(Timing { key: "node.lease", duration: Duration::from_secs(4) });
         })
         .expect("valid settings");
     let variant = run_with(&scenario, FakeCluster::new(10), &mut Seen::default());
@@ -524,7 +523,8 @@ fn leader_elected_before_measurement_is_reported() {
     let mut scenario = scenario("warm", "");
     scenario = scenario
         .derive(|settings| {
-            settings.node.subject.election_lease = Some(Duration::from_secs(4));
+            settings.node.subject.membership.election_lease =
+                Some(Timing { key: "node.lease", duration: Duration::from_secs(4) });
         })
         .expect("valid settings");
     let mut cluster = FakeCluster::new(10);

@@ -40,7 +40,7 @@ impl Collectors {
     pub(crate) fn new(case: &Case, truth: &GroundTruth, preloaded_keys: Vec<Vec<Key>>) -> Self {
         let nodes = truth.generations.nodes();
         let start = truth.measured.start;
-        let elects = case.subject().election_lease.is_some();
+        let elects = case.subject().membership.election_lease.is_some();
         Self {
             election: ElectionCollector::new(elects, nodes, truth.generations.initial_nodes(), start),
             consensus: ConsensusCollector::default(),

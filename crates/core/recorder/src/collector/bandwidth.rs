@@ -36,7 +36,7 @@ pub(super) fn finish(end: &End<'_>, run: &mut Run) {
     run.metrics.set(metric::BANDWIDTH_TOTAL, sent);
     run.metrics.set(metric::BANDWIDTH_CLUSTER, sent / traffic.seconds());
     run.metrics.set(metric::DROPPED, traffic.messages_dropped());
-    if end.case.subject().uses_zstd && sent > 0.0 {
+    if end.case.subject().gossip.uses_zstd && sent > 0.0 {
         let saved = total.scaled_to_transmitted().saved_bytes as f64;
         run.metrics.set(metric::ZSTD_SAVED, saved / (sent + saved));
     }
@@ -93,7 +93,7 @@ fn add_costs_per_write(traffic: &Traffic<'_>, total: &TrafficCounters, run: &mut
     run.details.writes_applied = applied;
     run.metrics.set(metric::CONTROL_MESSAGES, control as f64 / run.metrics.or_zero(metric::WRITES));
     run.metrics.set_optional(metric::DUPLICATES, traffic.duplicates(total, applied));
-    if traffic.case.subject().sends_single_writes {
+    if traffic.case.subject().gossip.sends_single_writes {
         run.metrics
             .set(metric::WRITE_COPIES, traffic.messages(MessageCategory::Delta) as f64 / applied as f64);
     }

@@ -76,19 +76,19 @@ impl ConsistencyCollector {
     pub(crate) fn dead_data(&self) -> Option<Problem> {
         let StateSize { live_bytes, superseded_bytes, orphaned_bytes, tombstone_bytes } = self.size?;
         let dead = [
-            (superseded_bytes, "overwritten values of shared keys"),
-            (orphaned_bytes, "the keys of nodes that crashed or left"),
-            (tombstone_bytes, "tombstones"),
+            (superseded_bytes, "overwritten values of shared keys", "Lower workload.hot_keys"),
+            (orphaned_bytes, "the keys of nodes that crashed or left", "Let fewer nodes crash or leave"),
+            (tombstone_bytes, "tombstones", "Lower workload.delete_fraction"),
         ];
 
         let stored_bytes = live_bytes + superseded_bytes + orphaned_bytes + tombstone_bytes;
-        let (_, mostly) = dead.into_iter().max()?;
+        let (_, mostly, remedy) = dead.into_iter().max()?;
         problem_if!(
             stored_bytes > 2 * live_bytes,
             Warning,
             code::DEAD_DATA,
             "Each node stores {}, of which only {} is live. The rest is mostly {mostly}. Full-state gossip \
-             and joins pay for it too, so the run gets no ratio.",
+             and joins pay for it too, so the run gets no ratio. {remedy}.",
             bytes(stored_bytes as f64),
             bytes(live_bytes as f64)
         )

@@ -7,7 +7,7 @@ mod outstanding;
 use std::{ops::Range, time::Duration};
 
 use rumormill_protocol::{Observations, Time};
-use rumormill_results::{Problem, Run, WriteOutcome, metric};
+use rumormill_results::{Problem, Run, WriteOutcome, mean, metric};
 use rumormill_scenario::FaultKind;
 
 use self::{
@@ -16,6 +16,7 @@ use self::{
     outstanding::Outstanding,
 };
 use crate::{
+    TimedSnapshot,
     collector::{Collector, End, Observation, write_sample::WriteSample},
     truth::{GroundTruth, WriteCoverage, WriteRequest},
 };
@@ -31,6 +32,18 @@ const MAX_SAMPLED: usize = 4_096;
 
 /// Below this delivery ratio, measured writes may be stuck behind those of the warm-up.
 const MIN_ARRIVED_FRACTION: f64 = 0.99;
+
+/// By chance, the writes of one period can take this many more gossip rounds than those of another.
+const SLACK_ROUNDS: u32 = 2;
+
+/// Nodes that send at least this fraction of their syncs aren't held up by them.
+const ON_SCHEDULE_FRACTION: f64 = 0.98;
+
+/// Without a queue, gossip reaches everyone in fewer rounds than this.
+const MAX_DRAIN_ROUNDS: u32 = 30;
+
+/// A queue is overflowing if it keeps this fraction of the writes.
+const QUEUED_FRACTION: f64 = 0.25;
 
 /// Counts offered, late and delivered writes.
 #[derive(Debug, Default)]
@@ -89,22 +102,28 @@ impl Collector for ThroughputCollector {
         let receivers = ratio(awaited, totals.writes as f64);
         let arrived = totals.deliveries + totals.superseded_pairs;
         let arrived_fraction = ratio(arrived as f64, awaited);
-        let backlog = totals.backlog(measured.start, arrived_fraction < MIN_ARRIVED_FRACTION);
+        let slack = round_slack(end);
+        let backlog = totals.backlog(measured.start, arrived_fraction < MIN_ARRIVED_FRACTION, slack);
 
         // Outstanding writes also pile up during faults, and while a high-latency pipeline fills. Neither is
         // a backlog.
         let is_comparable =
             end.case.plan().faults.iter().all(|fault| fault.kind == FaultKind::Crash) && !end.is_interrupted;
-        let is_slower_or_lossy = backlog.is_rising() || arrived_fraction < MIN_ARRIVED_FRACTION;
+        // A protocol that sends the newest writes first has no trend in its latency, but takes long to drain.
+        let drains_slowly = totals.last_arrival - measured.end > end.case.round_duration() * MAX_DRAIN_ROUNDS;
+        let is_slower_or_lossy =
+            backlog.is_rising() || drains_slowly || arrived_fraction < MIN_ARRIVED_FRACTION;
+        let tolerated_pairs = awaited * ratio(slack.as_secs_f64(), seconds);
         let falls_behind = is_comparable
             && is_slower_or_lossy
-            && (totals.outstanding.falls_behind(awaited, receivers)
-                || totals.outstanding.ends_behind(awaited, receivers));
+            && (totals.outstanding.falls_behind(awaited, receivers, tolerated_pairs)
+                || totals.outstanding.ends_behind(awaited, receivers, tolerated_pairs));
 
         let never_issued =
             writes.pending().filter(|request| is_late(request, end.at, end.truth)).count() as u64;
         let has_recovered = arrived == totals.expected_deliveries && writes.pending().next().is_none();
-        let backlog_grows = (backlog.grows || falls_behind) && !totals.outstanding.is_absorbed();
+        let backlog_grows = (backlog.grows || falls_behind) && !totals.outstanding.is_absorbed()
+            || is_comparable && queues_overflow(end, &totals, offered);
         let deliveries = totals.deliveries_in_phase as f64;
 
         run.details.late_writes = self.late_writes + never_issued;
@@ -174,17 +193,46 @@ impl ThroughputTotals {
 
     /// Returns the first growing trend, falling back to that of the median receiver. The last receiver is
     /// checked too because one saturated link doesn't move the median.
-    fn backlog(&self, start: Time, includes_warm_up: bool) -> Backlog {
+    fn backlog(&self, start: Time, includes_warm_up: bool, slack: Duration) -> Backlog {
         let mut trends = Vec::new();
         for since in [start].into_iter().chain(includes_warm_up.then_some(Time::ZERO)) {
             for sample in [&self.median_latencies, &self.last_latencies] {
                 trends.push(Backlog::new(
                     sample.values().copied().filter(|write| write.scheduled_at >= since).collect(),
+                    slack,
                 ));
             }
         }
         trends.iter().copied().find(|trend| trend.grows).unwrap_or(trends[0])
     }
+}
+
+/// Whether writes pile up in the nodes' own queues, for long enough that some of them are late.
+///
+/// A queue that sends the newest writes first keeps most of them fast, even as it grows.
+fn queues_overflow(end: &End<'_>, totals: &ThroughputTotals, offered: u64) -> bool {
+    let mean_depth = |at: &TimedSnapshot| {
+        let depths = at.snapshot.nodes.iter().filter_map(|node| Some(node.queues?.writes as f64));
+        mean(&Vec::from_iter(depths)).0
+    };
+    let growth = mean_depth(&end.traffic.after) - mean_depth(&end.traffic.before);
+
+    let round = end.case.subject().gossip.interval + end.case.latency_max();
+    let latencies = || totals.last_latencies.values();
+    let on_time = latencies().filter(|write| write.latency < round * MAX_DRAIN_ROUNDS).count();
+    let is_slow = (on_time as f64) < MIN_ARRIVED_FRACTION * latencies().count() as f64;
+    growth > QUEUED_FRACTION * offered as f64 && is_slow
+}
+
+/// How much later writes can arrive without any queue, because gossip picks its peers at random.
+///
+/// It is zero if there are no such rounds, or if nodes had to skip some.
+fn round_slack(end: &End<'_>) -> Duration {
+    let gossip = &end.case.subject().gossip;
+    let is_on_schedule =
+        end.traffic.completed_sync_fraction().is_none_or(|fraction| fraction > ON_SCHEDULE_FRACTION);
+    let has_rounds = gossip.fanout.is_some() && is_on_schedule;
+    if has_rounds { gossip.round_interval() * SLACK_ROUNDS } else { Duration::ZERO }
 }
 
 fn count_within(times: &[Time], period: &Range<Time>) -> u64 {

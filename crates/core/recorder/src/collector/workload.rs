@@ -8,8 +8,8 @@ use rumormill_results::{Run, Workload, metric};
 use crate::{
     CounterSnapshot,
     collector::{Collector, End, Observation},
+    moments::Moments,
     truth::{GroundTruth, WriteRequest},
-    validity::drift::Moments,
 };
 
 #[derive(Debug, Default)]

@@ -71,6 +71,7 @@ impl<'a> Recorder<'a> {
         let faults = details.faults.iter().map(|fault| (fault.kind, fault.nodes));
         conditions.count_events(faults, details.joined_nodes, details.departed_nodes);
         conditions.workload.writes_per_second = metrics.or_zero(metric::OFFERED);
+        conditions.caveats.extend(details.fleet.iter().flat_map(FleetResult::caveats));
         if details.transport.offloaded_packets > 0 {
             details.optimizations.push(Optimization::SegmentationOffload);
         }
@@ -93,6 +94,8 @@ impl<'a> Recorder<'a> {
             stall_effects: self
                 .stall_effects(&stall::merge_overlapping(outcome.snapshot.snapshot.stalls.clone())),
         });
+        // Stalled nodes send nothing, which would look like drift.
+        run.details.trend = traffic.trend().filter(|_| run.verdict.status.is_valid());
         if run.verdict.has(code::LATE_DELIVERIES) {
             mark_traffic_as_lower_bound(&mut run);
         }
@@ -128,17 +131,18 @@ impl<'a> Recorder<'a> {
             event_hash: last.event_hash.clone(),
             conditions: Conditions {
                 agents: fleet.as_ref().map_or(0, |fleet| fleet.agents.len() as u64),
-                limitations: case.subject().limitations.map(str::to_owned),
+                limitations: case.subject().notes.limitations.map(str::to_owned),
+                is_nondeterministic: !outcome.reports.contains(Observations::REPEATABILITY),
                 measured_seconds: traffic.seconds(),
                 ..Conditions::planned(case)
             },
             details: Details {
                 fleet,
                 usage: outcome.usage,
-                strategy: case.subject().sync.map(|sync| StrategyInfo {
+                strategy: case.subject().gossip.sync.map(|sync| StrategyInfo {
                     name: sync.strategy.to_owned(),
                     description: sync.description.to_owned(),
-                    interval_seconds: sync.interval.map(|interval| interval.as_secs_f64()),
+                    interval_seconds: sync.interval.map(|interval| interval.duration.as_secs_f64()),
                 }),
                 warm_up_seconds: case.phases.warm_up.as_secs_f64(),
                 has_joined: outcome.boot.has_joined,

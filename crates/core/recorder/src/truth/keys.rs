@@ -94,7 +94,7 @@ impl ExpectedKeys {
             }
         }
 
-        Self { expiry: case.subject().key_expiry, writers, spreading: SpreadingKeys::default() }
+        Self { expiry: case.subject().state.key_expiry, writers, spreading: SpreadingKeys::default() }
     }
 
     /// Records a write. Initial writes have no request.

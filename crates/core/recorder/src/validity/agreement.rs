@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use rumormill_protocol::NodeId;
+use rumormill_protocol::{NodeId, subject::Timing};
 use rumormill_results::{
     Details, Problem,
     Severity::Warning,
@@ -34,14 +34,15 @@ pub(super) fn no_leader(facts @ Facts { run, end, .. }: &Facts<'_>) -> Option<Pr
 
 /// Why no node leads at the end of the measured phase, if we can tell. Nodes that joined late vote too.
 pub(super) fn leaderless_reason(case: &Case, up: u64, details: &Details) -> String {
-    let lease = case.subject().election_lease.unwrap_or_default();
     let needed = LEASE_LATENCIES * case.latency_max();
     let members = (case.cluster.nodes as u64 + details.joined_nodes).saturating_sub(details.departed_nodes);
-    if lease < needed {
-        let [lease, needed] = [lease, needed].map(micros).map(duration_us);
+    if let Some(Timing { key, duration }) = case.subject().membership.election_lease
+        && duration < needed
+    {
+        let [lease, needed] = [duration, needed].map(micros).map(duration_us);
         format!(
             ", because the lease is {lease} and an election takes about {needed} at this network latency. \
-             Increase node.election_lease"
+             Increase {key}"
         )
     } else if 2 * up <= members {
         let [up, members] = [up, members].map(count);

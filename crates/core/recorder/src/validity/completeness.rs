@@ -31,7 +31,7 @@ pub(super) fn incomplete_boot(Facts { run, end, .. }: &Facts<'_>) -> Option<Prob
     problem_if!(
         measuring_began && booted < nodes as u64,
         Invalid,
-        "short-warm-up",
+        code::SHORT_WARM_UP,
         "Only {} of {} nodes had fully joined the cluster when measurement began, so the metrics include \
          part of the boot. Increase phases.warm_up.",
         count(booted),
@@ -61,16 +61,14 @@ pub(super) fn nothing_measured(Facts { run, end, scheduled_writes, .. }: &Facts<
     if end.is_interrupted {
         None
     } else if run.conditions.measured_seconds <= 0.0 || run.details.transport.packets_sent == 0 && must_send {
-        let text = "No packets were sent during the measured phase. Increase phases.measure to more than \
-                    node.protocol_period.";
+        let text = "No packets were sent during the measured phase. Increase --duration.";
         Some(Problem::new(Invalid, "nothing-measured", text))
     } else if !has_writes || run.metrics.count(metric::WRITES) > 0 {
         None
     } else if !run.reports_writes() {
         unsupported(&["writes"])
     } else if *scheduled_writes == 0 {
-        let text = "No writes were scheduled during the measured phase. Increase phases.measure or the \
-                    write rate.";
+        let text = "No writes were scheduled during the measured phase. Increase --duration.";
         Some(Problem::new(Invalid, "nothing-measured", text))
     } else {
         let cause =

@@ -85,33 +85,6 @@ pub(super) fn stalled(fleet: &FleetResult) -> Option<&str> {
     (agent.stall_us_max > 0).then_some(&agent.name)
 }
 
-/// Reports the agent with the fewest cores among those that have only part of their host.
-pub(super) fn shared_host(facts: &Facts<'_>) -> Option<Problem> {
-    let shared = facts.fleet()?.agents.iter().filter_map(|agent| {
-        let environment = agent.environment.as_ref()?;
-        let host_cores = environment.host_cores.filter(|all| environment.cores < *all)?;
-        Some((environment.cores, host_cores, &agent.name))
-    });
-    let (cores, host_cores, host) = shared.min()?;
-    let text = format!(
-        "The agent on {host} has only {cores} of the host's {host_cores} cores, so other jobs may distort \
-         the results. Reserve whole hosts, on Slurm with salloc --exclusive."
-    );
-    Some(Problem::new(Warning, "shared-host", text))
-}
-
-pub(super) fn slow_coordinator(facts: &Facts<'_>) -> Option<Problem> {
-    let fleet = facts.fleet()?;
-    problem_if!(
-        fleet.has_slow_coordinator(),
-        Warning,
-        "slow-coordinator",
-        "The coordinator took {:.1} s to record each second, so it would issue writes late in a long run. \
-         Run it on a faster machine or lower the write rate.",
-        fleet.coordinator_busy_fraction
-    )
-}
-
 /// Warns if the clock uncertainty exceeds a latency that users compare. Only those latencies are marked, so
 /// the run stays valid.
 pub(super) fn clock_uncertainty(facts: &Facts<'_>) -> Option<Problem> {
@@ -128,7 +101,8 @@ pub(super) fn clock_uncertainty(facts: &Facts<'_>) -> Option<Problem> {
 /// Checks for late writes and faults. Latency is measured from the scheduled time, so these have the same
 /// effect and thresholds as scheduler lag.
 pub(super) fn late_actions(facts: &Facts<'_>) -> Option<Problem> {
-    let agent = facts.fleet()?.agents.iter().max_by_key(|agent| late_us(agent))?;
+    let fleet = facts.fleet()?;
+    let agent = fleet.agents.iter().max_by_key(|agent| late_us(agent))?;
     let late_us = late_us(agent);
     let severity = if late_us > LAG_SATURATED_US { Delayed } else { Warning };
 
@@ -139,10 +113,14 @@ pub(super) fn late_actions(facts: &Facts<'_>) -> Option<Problem> {
         late_us > LAG_WARNING_US && !is_reported,
         severity,
         "late-actions",
-        "Writes or faults reached the nodes on {} {} late, which is included in the latencies. Check its \
-         connection to the coordinator and the load on both, or lower the write rate.",
+        "Writes or faults reached the nodes on {} {} late, which is included in the latencies. {}",
         agent.name,
-        duration_us(late_us)
+        duration_us(late_us),
+        if fleet.has_slow_coordinator() {
+            "The coordinator can't record as fast as the nodes run, so move it to a faster machine."
+        } else {
+            "Check its connection to the coordinator."
+        }
     )
 }
 
@@ -173,11 +151,9 @@ pub(super) fn network_loss(facts: &Facts<'_>) -> Option<Problem> {
     };
     let is_too_lossy = exceeds(total, allowed_fraction)
         || paths.iter().any(|(.., packets)| exceeds(*packets, allowed_fraction));
-    let (severity, hint) = if is_too_lossy {
-        (Invalid, "Check the firewalls and the links, or raise network.real_loss_max to accept this loss.")
-    } else {
-        (Warning, "The metrics include this loss. Lower network.real_loss_max to reject such runs.")
-    };
+    if !is_too_lossy {
+        return None;
+    }
 
     paths.retain(|(.., packets)| {
         let loss_elsewhere = total.lost.saturating_sub(packets.lost) as f64
@@ -196,8 +172,9 @@ pub(super) fn network_loss(facts: &Facts<'_>) -> Option<Problem> {
 
     let [sent, lost] = [sent, lost].map(count);
     let text = format!(
-        "The network lost {} of the UDP packets {path} ({lost} of {sent}). {hint}",
+        "The network lost {} of the UDP packets {path} ({lost} of {sent}). Check the firewalls and the links, or \
+         raise network.real_loss_max to accept this loss.",
         percent(fraction)
     );
-    Some(Problem::new(severity, "network-loss", text))
+    Some(Problem::new(Invalid, "network-loss", text))
 }

@@ -1,23 +1,23 @@
 //! Validity checks for the machine running real (not simulated) nodes: CPU, memory, stalls and kernel drops.
 
 use rumormill_results::{
-    CpuQuota, MachineUsage, Metric, Phase, Problem,
+    MachineUsage, Metric, Phase, Problem,
     Severity::{Delayed, Saturated, Warning},
-    Statistic,
+    Statistic, code,
     format::pluralize,
     metric, problem_if,
-    units::{bytes, count, duration_us, percent, seconds},
+    units::{count, duration_us, percent},
 };
 use rumormill_scenario::Mode;
 
 use super::{
-    Facts, hosts,
+    Facts, MAX_ERROR, hosts,
     stall::{StallEffect, longest_stall},
 };
 
 /// Scheduler lag (p99, in µs) above which a run on real nodes is saturated.
 pub const LAG_SATURATED_US: u64 = 100_000;
-/// Scheduler lag (p99, in µs) above which a run on real nodes gets a warning.
+/// Scheduler lag (p99, in µs) above which the machine counts as strained.
 pub const LAG_WARNING_US: u64 = 25_000;
 /// Scheduler lag (p99, in µs) above which bandwidth can be off by 3%.
 /// This limit was found by measurement.
@@ -27,28 +27,19 @@ const DROPS_AFFECT_BANDWIDTH_FRACTION: f64 = 0.01;
 /// CPU utilization above which a run of external programs is saturated. Real nodes are not started if their
 /// estimated load exceeds it.
 pub const BUSY_SATURATED_FRACTION: f64 = 0.90;
-/// CPU utilization above which a run on real nodes gets a warning. It leaves headroom because late nodes
+/// CPU utilization above which the machine counts as strained. It leaves headroom because late nodes
 /// trigger retries, which add to the load.
 pub const BUSY_WARNING_FRACTION: f64 = 0.65;
 /// Fraction of throttled periods above which a run on real nodes is saturated.
 const THROTTLED_SATURATED_FRACTION: f64 = 0.10;
-/// Fraction of throttled periods that triggers a warning because it can affect p99 latencies.
-const THROTTLED_WARNING_FRACTION: f64 = 0.01;
-/// CPU use of other programs above which there is a warning.
-const OTHER_CPU_WARNING_FRACTION: f64 = 0.10;
-/// Fraction of packets dropped by the kernel above which a run on real nodes is saturated. Any drop causes a
-/// warning.
+/// Fraction of packets dropped by the kernel above which a run on real nodes is saturated.
 pub const DROPS_SATURATED_FRACTION: f64 = 0.001;
 /// Fraction of time in which a process waited for memory, above which a run on real nodes is saturated.
 pub const MEMORY_STALL_SATURATED_FRACTION: f64 = 0.05;
-/// Fraction of time in which a process waited for memory, above which a run on real nodes gets a warning.
+/// Fraction of time in which a process waited for memory, above which the machine counts as strained.
 pub const MEMORY_STALL_WARNING_FRACTION: f64 = 0.01;
-/// Free memory relative to the memory of the run, below which a run on real nodes gets a warning.
-const MEMORY_LEFT_WARNING_FRACTION: f64 = 0.10;
 /// The fraction of available memory to aim for when suggesting a cluster size.
 const MEMORY_FITTING_FRACTION: f64 = 0.80;
-/// Warn if stalls raise a percentile by more than this fraction.
-const STALLS_WARNING_FRACTION: f64 = 0.10;
 
 /// Broadcast depth per doubling of the cluster size. Our tree is 8 hops deep at 100 nodes and 18 at 10,000.
 const HOPS_PER_DOUBLING: f64 = 1.3;
@@ -78,33 +69,28 @@ pub(super) type MachineRule = fn(Machine<'_>) -> Option<Problem>;
 /// The problems of the machines that run real nodes. Their speed only matters in real time.
 pub(super) fn problems(facts: &Facts<'_>) -> Vec<Problem> {
     let machine = Machine::of(facts);
-    let of_packets = kernel_drops(facts).into_iter().chain(foreign_packets(facts));
     if !machine.mode.is_real_time() {
-        return of_packets.filter(|_| !machine.mode.is_simulated()).collect();
+        return Vec::from_iter(kernel_drops(facts).filter(|_| !machine.mode.is_simulated()));
     }
     let apply = |rules: &[MachineRule]| match facts.hosts() {
         Some(fleet) => hosts::worst_problems(fleet, rules),
         None => rules.iter().filter_map(|rule| rule(machine)).collect(),
     };
 
-    // Only check for lag if there was no stall, which would explain it.
+    // Only check the CPU if there was no long stall, which would explain any lag.
     let mut problems = Vec::from_iter(long_stall(facts));
     if problems.is_empty() {
-        problems.extend(apply(&[lag]));
+        problems.extend(apply(&[cpu]));
         problems.extend(facts.stall_effects.iter().filter_map(short_stalls));
+    }
+    if problems.iter().all(|problem| problem.severity == Warning) {
         problems.extend(delayed_times(facts));
     }
     problems.extend(boot_stall(facts));
+    problems.extend(apply(&[memory]));
+    problems.extend(kernel_drops(facts));
 
-    // A run that was interrupted before the measured phase has no usage report.
-    if facts.run.conditions.measured_seconds > 0.0 || machine.usage.machine_busy_fraction.is_some() {
-        problems.extend(apply(&[unknown_load, busy_cores, other_programs]));
-    }
-    problems.extend(apply(&[throttling]));
-    problems.extend(apply(&[swap, memory_waits, little_memory]));
-    problems.extend(of_packets);
-
-    // On its own, this much lag is only a warning. But if the run is saturated for another reason, we can no
+    // On its own, this much lag is harmless. But if the run is saturated for another reason, we can no
     // longer claim that its bandwidth is valid.
     if machine.lag_p99_us > LAG_AFFECTS_BANDWIDTH_US {
         for problem in problems.iter_mut().filter(|problem| problem.severity == Delayed) {
@@ -128,13 +114,17 @@ fn long_stall(facts: &Facts<'_>) -> Option<Problem> {
 fn boot_stall(Facts { outcome, .. }: &Facts<'_>) -> Option<Problem> {
     let stalls = &outcome.snapshot.snapshot.stalls;
     let stalled = longest_stall(stalls, &outcome.timeline, |phase| phase < Phase::WarmUp)?.describe();
-    let text = format!("A process {stalled}. This inflates the boot times. {STALL_HINT}");
-    Some(Problem::new(Warning, "stall", text))
+    problem_if!(
+        outcome.boot.has_joined,
+        Warning,
+        "stall",
+        "A process {stalled}. This inflates the boot times. {STALL_HINT}"
+    )
 }
 
 fn short_stalls(&StallEffect { latency, p99_us, without_us }: &StallEffect) -> Option<Problem> {
     problem_if!(
-        p99_us as f64 > without_us as f64 * (1.0 + STALLS_WARNING_FRACTION),
+        p99_us as f64 > without_us as f64 * (1.0 + MAX_ERROR),
         Warning,
         "stall",
         "Threads stalled briefly. Without the stalls, p99 {latency} latency would be {} instead of {}. \
@@ -154,9 +144,9 @@ fn delayed_times(facts @ Facts { run, stall_effects, .. }: &Facts<'_>) -> Option
     let distorts = Metric::all().any(|metric| metric.is_compared() && run.is_delayed(metric, delay_us));
 
     let (severity, code) =
-        if kept_up(facts) { (Warning, "scheduling-delay") } else { (Delayed, "cpu-overload") };
+        if kept_up(facts) { (Warning, "scheduling-delay") } else { (Delayed, code::CPU_OVERLOAD) };
     let problem = problem_if!(
-        distorts && machine.lag_p99_us <= LAG_SATURATED_US,
+        distorts,
         severity,
         code,
         "Scheduler lag was {} (p99) and adds up at every hop, so this machine may account for up to {}, \
@@ -178,114 +168,44 @@ fn kept_up(Facts { run, stall_effects, .. }: &Facts<'_>) -> bool {
     is_on_schedule && drops == 0 && stall_effects.iter().find_map(short_stalls).is_none()
 }
 
-fn lag(machine: Machine<'_>) -> Option<Problem> {
-    let (severity, effect) = match machine.lag_p99_us {
-        lag_us if lag_us > LAG_SATURATED_US => {
-            (Saturated, "so both latency and bandwidth depend on this machine")
+/// Reports the clearest sign that the CPU was overloaded. Utilization only counts for programs, because for other
+/// nodes, scheduler lag shows whether they actually waited.
+fn cpu(machine @ Machine { lag_p99_us, usage, .. }: Machine<'_>) -> Option<Problem> {
+    let busy = usage.machine_busy_fraction.unwrap_or(0.0);
+    let throttled = usage.cpu_quota.map_or(0.0, |quota| quota.throttled_fraction);
+
+    let (severity, sign) = if lag_p99_us > LAG_SATURATED_US {
+        let lag = duration_us(lag_p99_us);
+        (
+            Saturated,
+            format!("Scheduler lag was {lag} (p99), so both latency and bandwidth depend on this machine"),
+        )
+    } else if throttled > THROTTLED_SATURATED_FRACTION {
+        (Delayed, format!("The container was throttled in {} of the scheduling periods", percent(throttled)))
+    } else if busy > BUSY_SATURATED_FRACTION && machine.mode == Mode::Programs {
+        (
+            Delayed,
+            format!(
+                "The machine's CPU utilization was {}, which leaves no headroom for bursts",
+                percent(busy)
+            ),
+        )
+    } else {
+        return None;
+    };
+    Some(Problem::new(severity, code::CPU_OVERLOAD, format!("{sign}. {}.", remedy(machine))))
+}
+
+fn memory(Machine { nodes, usage, .. }: Machine<'_>) -> Option<Problem> {
+    let sign = match (usage.swapped_in_pages.unwrap_or(0), usage.memory_stalled_fraction.unwrap_or(0.0)) {
+        (0, waiting) if waiting > MEMORY_STALL_SATURATED_FRACTION => {
+            format!("Processes waited for memory {} of the time", percent(waiting))
         }
-        lag_us if lag_us > LAG_AFFECTS_BANDWIDTH_US => (
-            Warning,
-            "which is included in all latencies. Late nodes also coalesce messages, which can lower \
-             bandwidth by 3% or more",
-        ),
-        lag_us if lag_us > LAG_WARNING_US => (Warning, "which is included in all latencies"),
-        _ => return None,
+        (0, _) => return None,
+        (pages, _) => format!("The machine swapped in {}", pluralize(pages, "page", "pages")),
     };
-    let lag = duration_us(machine.lag_p99_us);
-    let text = format!("Scheduler lag was {lag} (p99), {effect}. {}.", remedy(machine));
-    Some(Problem::new(severity, "cpu-overload", text))
-}
-
-fn unknown_load(machine: Machine<'_>) -> Option<Problem> {
-    problem_if!(
-        machine.usage.machine_busy_fraction.is_none(),
-        Warning,
-        "unknown-load",
-        "CPU utilization is not available on this machine, so overload can only be detected from scheduler \
-         lag. Run on Linux to check both."
-    )
-}
-
-/// Only programs are saturated by this. For other nodes, scheduler lag shows whether they actually waited.
-fn busy_cores(machine: Machine<'_>) -> Option<Problem> {
-    let busy = machine.usage.machine_busy_fraction.filter(|busy| *busy > BUSY_WARNING_FRACTION)?;
-    let (severity, effect) = if busy > BUSY_SATURATED_FRACTION && machine.mode == Mode::Programs {
-        (Delayed, "which leaves no headroom for bursts")
-    } else {
-        (Warning, "so a burst may overload it")
-    };
-    let text = format!("The machine's CPU utilization was {}, {effect}. {}.", percent(busy), remedy(machine));
-    Some(Problem::new(severity, "cpu-overload", text))
-}
-
-fn other_programs(Machine { usage, .. }: Machine<'_>) -> Option<Problem> {
-    // The remedy for busy cores may already blame other programs.
-    let is_reported =
-        usage.machine_busy_fraction? > BUSY_WARNING_FRACTION && mostly_other_processes(usage).is_some();
-    let fraction = usage.other_cpu_fraction?;
-    problem_if!(
-        fraction > OTHER_CPU_WARNING_FRACTION && !is_reported,
-        Warning,
-        "background-load",
-        "Other programs used {} of the machine's CPU. Stop other programs and rerun.",
-        percent(fraction)
-    )
-}
-
-fn throttling(machine: Machine<'_>) -> Option<Problem> {
-    let CpuQuota { cores, throttled_fraction, throttled_seconds } = machine.usage.cpu_quota?;
-    let severity = if throttled_fraction > THROTTLED_SATURATED_FRACTION { Delayed } else { Warning };
-    problem_if!(
-        throttled_fraction > THROTTLED_WARNING_FRACTION,
-        severity,
-        "throttled",
-        "The container hit its CPU limit of {cores} cores in {} of the scheduling periods and was \
-         throttled for {}. Raise the limit or run fewer nodes.",
-        percent(throttled_fraction),
-        seconds(throttled_seconds)
-    )
-}
-
-fn swap(Machine { nodes, usage, .. }: Machine<'_>) -> Option<Problem> {
-    let pages = usage.swapped_in_pages?;
-    problem_if!(
-        pages > 0,
-        Delayed,
-        "low-memory",
-        "The machine swapped in {}, which stalls nodes. Run {}, or free memory.",
-        pluralize(pages, "page", "pages"),
-        fewer_nodes(fitting_by_memory(nodes, usage))
-    )
-}
-
-fn memory_waits(Machine { nodes, usage, .. }: Machine<'_>) -> Option<Problem> {
-    let fraction = usage.memory_stalled_fraction?;
-    let (severity, effect, fitting_nodes) = if fraction > MEMORY_STALL_SATURATED_FRACTION {
-        (Delayed, ", which stalls nodes", fitting_by_memory(nodes, usage))
-    } else {
-        (Warning, "", None)
-    };
-    problem_if!(
-        fraction > MEMORY_STALL_WARNING_FRACTION,
-        severity,
-        "low-memory",
-        "Processes waited for memory {} of the time{effect}. Run {}, or free memory.",
-        percent(fraction),
-        fewer_nodes(fitting_nodes)
-    )
-}
-
-fn little_memory(machine: Machine<'_>) -> Option<Problem> {
-    let used_bytes = machine.usage.peak_rss_bytes? as f64;
-    let free_bytes = machine.usage.memory_available_bytes? as f64;
-    problem_if!(
-        free_bytes < used_bytes * MEMORY_LEFT_WARNING_FRACTION,
-        Warning,
-        "low-memory",
-        "Only {} of memory was free while this run used {}. Run fewer nodes, or free memory.",
-        bytes(free_bytes),
-        bytes(used_bytes)
-    )
+    let text = format!("{sign}, which stalls nodes. Run {}.", fewer_nodes(fitting_by_memory(nodes, usage)));
+    Some(Problem::new(Delayed, "low-memory", text))
 }
 
 fn kernel_drops(facts: &Facts<'_>) -> Option<Problem> {
@@ -298,8 +218,7 @@ fn kernel_drops(facts: &Facts<'_>) -> Option<Problem> {
 
     // The kernel also drops packets to nodes that a fault paused.
     if !exceeds(DROPS_SATURATED_FRACTION) || facts.faults().any(|fault| fault.kind.suspends_nodes()) {
-        let text = format!("{drops} because socket buffers were full. {SOCKET_HINT}");
-        return Some(Problem::new(Warning, "kernel-drops", text));
+        return None;
     }
 
     let Machine { mode, nodes, usage, .. } = Machine::of(facts);
@@ -316,7 +235,8 @@ fn kernel_drops(facts: &Facts<'_>) -> Option<Problem> {
 pub(super) fn refused_packets(Facts { run, end, .. }: &Facts<'_>) -> Option<Problem> {
     let packets = run.details.transport.send_errors;
     problem_if!(
-        packets > 0 && !end.case.mode().is_simulated(),
+        packets as f64 > DROPS_SATURATED_FRACTION * run.details.transport.packets_sent as f64
+            && !end.case.mode().is_simulated(),
         Warning,
         "kernel-drops",
         "The kernel failed to send {} because of a full send buffer or a firewall. {SOCKET_HINT}",
@@ -324,22 +244,12 @@ pub(super) fn refused_packets(Facts { run, end, .. }: &Facts<'_>) -> Option<Prob
     )
 }
 
-fn foreign_packets(facts: &Facts<'_>) -> Option<Problem> {
-    let packets = facts.outcome.snapshot.snapshot.total().foreign_packets;
-    problem_if!(
-        packets > 0,
-        Warning,
-        "foreign-packets",
-        "Nodes dropped {} from outside the cluster. Metrics exclude them, but a flood can slow the nodes \
-         down. Use different ports, and avoid NAT between hosts.",
-        pluralize(packets, "packet", "packets")
-    )
-}
-
 fn remedy(Machine { nodes, usage, .. }: Machine<'_>) -> String {
-    match mostly_other_processes(usage) {
-        Some(fraction) => format!("Stop other programs, which used {} of the CPU", percent(fraction)),
-        None => format!("Run {}", fewer_nodes(fitting_by_cpu(nodes, usage))),
+    let quota = usage.cpu_quota.filter(|quota| quota.throttled_fraction > THROTTLED_SATURATED_FRACTION);
+    match (quota, mostly_other_processes(usage)) {
+        (Some(quota), _) => format!("Raise the container's CPU limit of {} cores", quota.cores),
+        (_, Some(fraction)) => format!("Stop other programs, which used {} of the CPU", percent(fraction)),
+        _ => format!("Run {}", fewer_nodes(fitting_by_cpu(nodes, usage))),
     }
 }
 

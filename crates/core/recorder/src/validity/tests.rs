@@ -174,23 +174,16 @@ fn a_healthy_run_is_valid_without_warnings() {
 }
 
 #[test]
-fn lag_warns_above_25_ms_and_saturates_above_100_ms() {
+fn lag_saturates_above_100_ms() {
     let with_lag =
         |p99| with(|run, _| run.metrics.set(metric::LAG.at(Statistic::P99), Duration::from_micros(p99)));
     expect![[r#"
         [valid]
-        [valid cpu-overload]
-        Scheduler lag was 25.0 ms (p99), which is included in all latencies.
-          Run fewer nodes.
-        [valid cpu-overload]
-        Scheduler lag was 100 ms (p99), which is included in all latencies.
-          Late nodes also coalesce messages, which can lower bandwidth by 3% or more.
-          Run fewer nodes.
         [saturated cpu-overload]
         Scheduler lag was 100 ms (p99), so both latency and bandwidth depend on this machine.
           Run fewer nodes.
     "#]]
-    .assert_eq(&described(&[25_000, 25_001, 100_000, 100_001].map(with_lag)));
+    .assert_eq(&described(&[100_000, 100_001].map(with_lag)));
 }
 
 /// The first three rows are measured runs. With the stepped clock, they converge after 16 ms, 10.5 s and at
@@ -295,6 +288,7 @@ fn short_stalls_warn_if_they_change_a_percentile() {
 fn one_stall_makes_a_run_saturated() {
     let stalled = |at| {
         with(|_, setup| {
+            setup.outcome.boot.has_joined = true;
             setup
                 .outcome
                 .snapshot
@@ -317,43 +311,21 @@ fn one_stall_makes_a_run_saturated() {
 }
 
 #[test]
-fn a_busy_machine_warns_above_65_percent_and_saturates_only_programs() {
-    let busy = |fraction, on| {
+fn a_busy_machine_saturates_only_programs() {
+    let busy = |(fraction, on)| {
         with(|run, setup| {
-            run.details.usage.machine_busy_fraction = fraction;
+            run.details.usage.machine_busy_fraction = Some(fraction);
             setup.settings.push(on);
         })
     };
     expect![[r#"
         [valid]
-        [valid cpu-overload]
-        The machine's CPU utilization was 66.0%, so a burst may overload it.
-          Run fewer nodes (about 98 fit on this machine).
-        [valid cpu-overload]
-        The machine's CPU utilization was 90.0%, so a burst may overload it.
-          Run fewer nodes (about 71 fit on this machine).
-        [valid cpu-overload]
-        The machine's CPU utilization was 100%, so a burst may overload it.
-          Run fewer nodes (about 64 fit on this machine).
-        [valid unknown-load]
-        CPU utilization is not available on this machine, so overload can only be detected from scheduler lag.
-          Run on Linux to check both.
-    "#]]
-    .assert_eq(&described(
-        &[Some(0.65), Some(0.66), Some(0.90), Some(1.0), None].map(|fraction| busy(fraction, "on=local")),
-    ));
-    expect![[r#"
+        [valid]
         [saturated cpu-overload, latency only]
         The machine's CPU utilization was 91.0%, which leaves no headroom for bursts.
           Run fewer nodes (about 70 fit on this machine).
-        [valid background-load]
-        Other programs used 11.0% of the machine's CPU.
-          Stop other programs and rerun.
     "#]]
-    .assert_eq(&described(&[
-        busy(Some(0.91), "on=programs"),
-        with(|run, _| run.details.usage.other_cpu_fraction = Some(0.11)),
-    ]));
+        .assert_eq(&described(&[(1.0, "on=local"), (0.9, "on=programs"), (0.91, "on=programs")].map(busy)));
 }
 
 #[test]
@@ -370,15 +342,9 @@ fn overload_hint_depends_on_who_used_the_cpu() {
     expect![[r#"
         Scheduler lag was 200 ms (p99), so both latency and bandwidth depend on this machine.
           Stop other programs, which used 75.0% of the CPU.
-        The machine's CPU utilization was 95.0%, so a burst may overload it.
-          Stop other programs, which used 75.0% of the CPU.
         Scheduler lag was 200 ms (p99), so both latency and bandwidth depend on this machine.
           Run fewer nodes (about 66 fit on this machine).
-        The machine's CPU utilization was 95.0%, so a burst may overload it.
-          Run fewer nodes (about 66 fit on this machine).
         Scheduler lag was 200 ms (p99), so both latency and bandwidth depend on this machine.
-          Run fewer nodes.
-        The machine's CPU utilization was 95.0%, so a burst may overload it.
           Run fewer nodes.
     "#]]
     .assert_eq(&texts(&[Some(0.75), Some(0.05), None].map(busy)));
@@ -392,32 +358,16 @@ fn any_swap_in_marks_the_run_saturated() {
 }
 
 #[test]
-fn waiting_for_memory_warns_above_1_percent_and_saturates_above_5() {
+fn waiting_for_memory_saturates_above_5_percent() {
     let waiting = |fraction| with(|run, _| run.details.usage.memory_stalled_fraction = fraction);
     expect![[r#"
         [valid]
         [valid]
-        [valid low-memory]
-        Processes waited for memory 2.00% of the time.
-          Run fewer nodes, or free memory.
-        [valid low-memory]
-        Processes waited for memory 5.00% of the time.
-          Run fewer nodes, or free memory.
         [saturated low-memory, latency only]
         Processes waited for memory 6.00% of the time, which stalls nodes.
-          Run fewer nodes, or free memory.
+          Run fewer nodes.
     "#]]
-    .assert_eq(&described(&[None, Some(0.01), Some(0.02), Some(0.05), Some(0.06)].map(waiting)));
-
-    let left = |bytes| with(|run, _| run.details.usage.memory_available_bytes = bytes);
-    expect![[r#"
-        [valid]
-        [valid]
-        [valid low-memory]
-        Only 16.8 MB of memory was free while this run used 268 MB.
-          Run fewer nodes, or free memory.
-    "#]]
-    .assert_eq(&described(&[None, Some(1 << 26), Some(1 << 24)].map(left)));
+    .assert_eq(&described(&[None, Some(0.05), Some(0.06)].map(waiting)));
 }
 
 #[test]
@@ -429,24 +379,17 @@ fn memory_pressure_hint_estimates_how_many_nodes_fit() {
     });
     expect![[r#"
         The machine swapped in 1 page, which stalls nodes.
-          Run fewer nodes (about 80 fit on this machine), or free memory.
-        Only 0 B of memory was free while this run used 268 MB.
-          Run fewer nodes, or free memory.
+          Run fewer nodes (about 80 fit on this machine).
     "#]]
     .assert_eq(&texts(&[swapping]));
     assert_eq!([0.9, 9.9, 99.9, 1_239.0].map(rounded_down), [0, 9, 99, 1_200]);
 }
 
 #[test]
-fn kernel_drops_warn_from_the_first_and_saturate_above_one_in_a_thousand() {
+fn kernel_drops_saturate_above_one_in_a_thousand() {
     let dropping = |dropped| with(|run, _| run.details.transport.kernel_drops = dropped);
     expect![[r#"
-        [valid kernel-drops]
-        The kernel dropped 1 of 100,000 packets because socket buffers were full.
-          Raise net.core.rmem_max and net.core.wmem_max, and check the firewall.
-        [valid kernel-drops]
-        The kernel dropped 100 of 100,000 packets because socket buffers were full.
-          Raise net.core.rmem_max and net.core.wmem_max, and check the firewall.
+        [valid]
         [saturated kernel-drops, latency only]
         The kernel dropped 101 of 100,000 packets, adding loss that is not part of the scenario.
           Raise net.core.rmem_max and net.core.wmem_max, and check the firewall.
@@ -456,16 +399,7 @@ fn kernel_drops_warn_from_the_first_and_saturate_above_one_in_a_thousand() {
           Raise net.core.rmem_max and net.core.wmem_max, and check the firewall.
           If that doesn't help, run fewer nodes.
     "#]]
-    .assert_eq(&described(&[1, 100, 101, 1_001].map(dropping)));
-}
-
-#[test]
-fn packets_from_outside_the_cluster_cause_a_warning() {
-    assert_eq!(outcome(&with(|_, setup| setup.first_node().traffic_counters.foreign_packets = 0)), VALID);
-    assert_eq!(
-        outcome(&with(|_, setup| setup.first_node().traffic_counters.foreign_packets = 1)),
-        "valid foreign-packets"
-    );
+    .assert_eq(&described(&[100, 101, 1_001].map(dropping)));
 }
 
 #[test]
@@ -497,10 +431,10 @@ fn a_run_with_missing_data_is_invalid() {
           Check the node logs for the cause, then rerun.
         [invalid nothing-measured]
         No packets were sent during the measured phase.
-          Increase phases.measure to more than node.protocol_period.
+          Increase --duration.
         [invalid nothing-measured]
         No packets were sent during the measured phase.
-          Increase phases.measure to more than node.protocol_period.
+          Increase --duration.
         [invalid rejected-writes]
         None of the 60 writes scheduled during the measured phase was issued.
           Adjust the workload to what the nodes accept.
@@ -515,33 +449,32 @@ fn a_run_with_missing_data_is_invalid() {
 
 #[test]
 fn each_quality_problem_causes_one_warning() {
-    let changes: [fn(&mut Run, &mut Setup); 12] = [
-        |run, _| run.details.transport.uplink_drops = 1,
-        |run, _| run.details.transport.downlink_drops = 1,
-        |run, _| run.details.transport.send_errors = 1,
+    let changes: [fn(&mut Run, &mut Setup); 11] = [
+        |run, _| run.details.transport.uplink_drops = 1_001,
+        |run, _| run.metrics.set(metric::DOWNLINK, 0.91),
+        |run, _| run.details.transport.send_errors = 101,
         |run, _| run.details.transport.slow_peer_disconnects = 1,
         |run, _| run.metrics.set(metric::ELECTIONS, 0),
         |run, _| run.metrics.set(metric::TWO_LEADERS, 1e-6),
         |run, _| run.metrics.set(metric::CONFLICTING_DECISIONS, 1),
         |run, _| run.metrics.set(metric::UNDELIVERED, 1),
-        |_, setup| setup.outcome.boot.unsteady_change = Some(0.2),
-        |run, _| set_handshake_bytes(run, 51.0),
+        |run, _| run.metrics.set(metric::BACKLOG_GROWS, 1),
         |run, _| run.metrics.set(metric::KERNEL_TOTAL, 10_101),
         |run, _| run.metrics.set(metric::KERNEL_TOTAL, 9_899),
     ];
     expect![[r#"
-        [valid link-drops]
-        1 packet was dropped because the traffic exceeded network.rate or group.uplink_rate.
-          Raise the link rates or send less.
-        [valid link-drops]
-        1 packet was dropped because the traffic exceeded network.downlink_rate or group.downlink_rate.
-          Raise the link rates or send less.
+        [valid link-full]
+        Some uplinks were full at times, and dropped 1,001 packets, so the figures depend on that limit and not just on the protocol.
+          Raise network.rate.
+        [valid link-full]
+        The busiest downlink was full (91.0% in use), so the figures depend on that limit and not just on the protocol.
+          Raise network.downlink_rate.
         [valid kernel-drops]
-        The kernel failed to send 1 packet because of a full send buffer or a firewall.
+        The kernel failed to send 101 packets because of a full send buffer or a firewall.
           Raise net.core.rmem_max and net.core.wmem_max, and check the firewall.
-        [valid send-queue-overflow]
-        Overflowing send queues closed 1 connection.
-          Reduce the state size or sync less often.
+        [valid gossip-backlog]
+        Full send queues closed 1 connection.
+          Lower --state-size.
         [valid no-leader]
         There was no leader during the measured phase, because an election needs a majority and only 0 of 100 members were up.
         [valid two-leaders]
@@ -555,14 +488,10 @@ fn each_quality_problem_causes_one_warning() {
         [valid not-converged]
         When the run ended, one write had not reached all nodes.
           The affected latencies are lower bounds (marked >).
-          Increase phases.cool_down, or check whether faults, loss or key expiry prevent convergence.
-        [valid unsteady-traffic]
-        Idle traffic still varied by 20.0% between consecutive windows before the warm-up, so rates may depend on when they were measured.
-          Check that they hold with a longer --duration.
-          This warning will remain, even with a longer warm-up.
-        [valid handshake-overhead]
-        QUIC handshakes made up 51.0% of the traffic because nodes kept reconnecting.
-          Allow for this overhead when comparing with a system that uses plain UDP.
+          The protocol had stopped spreading those writes.
+        [valid gossip-backlog]
+        The nodes spread writes more slowly than they arrive, so latency grows with the duration.
+          Lower --rate.
         [valid byte-count-mismatch]
         The nodes passed 10.0 kB to the kernel, but the kernel counted 10.1 kB.
           Don't rely on this run's bandwidth until the difference is explained.
@@ -572,15 +501,11 @@ fn each_quality_problem_causes_one_warning() {
     "#]].assert_eq(&described(&changes.map(with)));
 
     assert_eq!(outcome(&with(|run, _| run.metrics.set(metric::KERNEL_TOTAL, 10_100))), VALID);
-}
-
-/// Attributes `bytes` of the healthy run's 100 B/s to handshakes.
-fn set_handshake_bytes(run: &mut Run, bytes: f64) {
-    run.metrics.set(metric::BANDWIDTH_FOR.of_type("quic-handshake"), bytes);
+    assert_eq!(outcome(&with(|run, _| run.details.transport.uplink_drops = 1_000)), VALID);
 }
 
 #[test]
-fn overflow_hint_depends_on_faults() {
+fn send_queues_may_overflow_during_a_partition() {
     let overflow = |partitioned| {
         with(|run, setup| {
             run.details.transport.slow_peer_disconnects = 8;
@@ -590,10 +515,8 @@ fn overflow_hint_depends_on_faults() {
         })
     };
     expect![[r#"
-        Overflowing send queues closed 8 connections.
-          Reduce the state size or sync less often.
-        Overflowing send queues closed 8 connections.
-          This is expected when faults pause, block or partition the receivers.
+        Full send queues closed 8 connections.
+          Lower --state-size.
     "#]]
     .assert_eq(&texts(&[false, true].map(overflow)));
 }
@@ -646,51 +569,32 @@ fn unscheduled_and_unissued_writes_are_told_apart() {
 
 #[test]
 fn a_longer_cool_down_is_only_suggested_if_it_can_help() {
-    let missing = |writes, failures, unissued_writes, may_lose_writes| {
-        let (mut run, setup) = healthy_run();
-        run.metrics.set(metric::UNDELIVERED, writes);
-        run.metrics.set(metric::UNISSUED_WRITES, unissued_writes);
-        run.metrics.set(metric::UNDETECTED, failures);
-        let case = setup.case().derive(|settings| settings.node.subject.may_lose_writes = may_lose_writes);
-        setup.validate(&case.expect("valid settings"), &run)
+    let missing = |writes, failures, unissued_writes, cool_down| {
+        with(|run, setup| {
+            run.metrics.set(metric::UNDELIVERED, writes);
+            run.metrics.set(metric::UNISSUED_WRITES, unissued_writes);
+            run.metrics.set(metric::UNDETECTED, failures);
+            setup.settings.push(cool_down);
+        })
     };
 
+    let [short, full] = ["phases.cool_down=5s", "phases.cool_down=1m"];
     let verdicts =
-        [missing(3, 0, 0, false), missing(3, 0, 0, true), missing(3, 1, 0, true), missing(0, 0, 2, false)];
+        [missing(3, 0, 0, short), missing(3, 0, 0, full), missing(3, 1, 0, full), missing(0, 0, 2, short)];
     expect![[r#"
         When the run ended, 3 writes had not reached all nodes.
           The affected latencies are lower bounds (marked >).
-          Increase phases.cool_down, or check whether faults, loss or key expiry prevent convergence.
+          Increase phases.cool_down.
         When the run ended, 3 writes had not reached all nodes.
           The affected latencies are lower bounds (marked >).
-          This protocol may never deliver writes that a node missed.
+          The protocol had stopped spreading those writes.
         When the run ended, 3 writes had not reached all nodes, one failure had not been detected by all nodes.
           The affected latencies are lower bounds (marked >).
-          This protocol may never deliver writes that a node missed.
-          For the rest, increase phases.cool_down, or check whether faults, loss or key expiry prevent convergence.
+          The protocol had stopped spreading those writes.
+          For the rest, increase phases.cool_down.
         When the run ended, 2 scheduled writes had not been issued.
           The writers were down or stalled.
     "#]].assert_eq(&texts(&verdicts));
-}
-
-#[test]
-fn handshake_overhead_is_reported_with_its_cause() {
-    let dialing = |failures| {
-        with(|run, _| {
-            set_handshake_bytes(run, 80.0);
-            run.metrics.set(metric::FAILURES, failures);
-            run.details.transport.dials = 918;
-            run.details.transport.handshakes_failed = 569;
-        })
-    };
-    expect![[r#"
-        [valid handshake-overhead]
-        QUIC handshakes made up 80.0% of the traffic because nodes kept dialing crashed peers (569 of 918 attempts failed).
-          Allow for this overhead when comparing with a system that uses plain UDP.
-        [valid handshake-overhead]
-        QUIC handshakes made up 80.0% of the traffic because nodes kept reconnecting.
-          Allow for this overhead when comparing with a system that uses plain UDP.
-    "#]].assert_eq(&described(&[1, 0].map(dialing)));
 }
 
 #[test]
@@ -730,9 +634,9 @@ fn simulated_nodes_without_a_cpu_limit_must_not_be_too_busy() {
             run.details.transport.cpu_drops = cpu_drops;
         }))
     };
-    assert_eq!(simulated(11_000.0, 0), VALID);
-    assert_eq!(simulated(13_000.0, 0), "valid cpu-not-modeled");
-    assert_eq!(simulated(100.0, 1), "valid cpu-drops");
+    assert_eq!(simulated(30_000.0, 0), VALID);
+    assert_eq!(simulated(40_000.0, 0), "valid cpu-not-modeled");
+    assert_eq!(simulated(100.0, 1_001), "valid cpu-full");
 }
 
 #[test]
@@ -752,21 +656,18 @@ fn long_queues_are_explained() {
     expect![[r#"
         [valid gossip-backlog]
         Writes were delayed because membership updates, which take priority, filled the gossip packets.
-          Nodes had 140 updates queued on average and 300 at most.
-          Reduce the gossip load from writes, churn or false suspicions.
+          Nodes had 140 of them queued on average.
         [valid gossip-backlog]
         Real nodes would log 7 queue depth warnings.
           The longest queue held 200 messages, and none were dropped.
-          Reduce the gossip load from writes, churn or false suspicions.
+          Lower --rate.
     "#]]
     .assert_eq(&described(&[warnings(140.0, 0), warnings(3.0, 7)]));
 }
 
 #[test]
-fn throttling_warns_above_1_percent_of_the_periods_and_saturates_above_10() {
-    for (throttled_fraction, expected) in
-        [(0.01, VALID), (0.02, "valid throttled"), (204.0 / 209.0, "saturated throttled")]
-    {
+fn throttling_saturates_above_10_percent_of_the_periods() {
+    for (throttled_fraction, expected) in [(0.1, VALID), (0.11, "saturated cpu-overload")] {
         let quota = CpuQuota { cores: 0.5, throttled_fraction, throttled_seconds: 9.0 };
         let verdict = with(|run, _| run.details.usage.cpu_quota = Some(quota));
         assert_eq!(outcome(&verdict), expected);
@@ -795,21 +696,19 @@ fn one_slow_host_saturates_the_run_and_is_named() {
     let changes: [fn(&mut AgentResult); 3] = [
         |agent| agent.scheduler_lag_us.p99 = 100_001,
         |agent| agent.load.machine_busy_fraction = Some(0.95),
-        |agent| agent.load.cpu_quota = Some(CpuQuota { throttled_fraction: 0.5, ..CpuQuota::default() }),
+        |agent| {
+            agent.load.cpu_quota =
+                Some(CpuQuota { cores: 2.0, throttled_fraction: 0.5, ..CpuQuota::default() });
+        },
     ];
 
     let verdicts = changes.map(on_host_b);
-    assert_eq!(
-        verdicts.each_ref().map(outcome),
-        ["saturated cpu-overload", "valid cpu-overload", "saturated throttled"]
-    );
+    assert_eq!(verdicts.each_ref().map(outcome), ["saturated cpu-overload", VALID, "saturated cpu-overload"]);
     expect![[r#"
         On b: Scheduler lag was 100 ms (p99), so both latency and bandwidth depend on this machine.
           Run fewer nodes.
-        On b: The machine's CPU utilization was 95.0%, so a burst may overload it.
-          Run fewer nodes (about 20 fit on this machine).
-        On b: The container hit its CPU limit of 0 cores in 50.0% of the scheduling periods and was throttled for 0 s.
-          Raise the limit or run fewer nodes.
+        On b: The container was throttled in 50.0% of the scheduling periods.
+          Raise the container's CPU limit of 2 cores.
     "#]].assert_eq(&texts(&verdicts));
 }
 
@@ -848,12 +747,9 @@ fn late_actions_use_the_lag_thresholds() {
 #[test]
 fn real_packet_loss_names_the_host_and_invalidates_the_run() {
     let mut verdicts = Vec::new();
-    for (sent, lost, expected) in [
-        (500, 0, VALID),
-        (500, 4, "valid network-loss"),
-        (9_000, 9, "valid network-loss"),
-        (500, 100, "invalid network-loss"),
-    ] {
+    for (sent, lost, expected) in
+        [(500, 0, VALID), (500, 4, VALID), (9_000, 9, VALID), (500, 100, "invalid network-loss")]
+    {
         let mut loss = NetworkLoss::default();
         loss.incoming.add(sent, sent - lost);
         let verdict = on_host_b(|agent| agent.loss = Some(loss));
@@ -862,12 +758,6 @@ fn real_packet_loss_names_the_host_and_invalidates_the_run() {
     }
 
     expect![[r#"
-        The network lost 0.800% of the UDP packets between the hosts (4 of 500).
-          The metrics include this loss.
-          Lower network.real_loss_max to reject such runs.
-        The network lost 0.100% of the UDP packets between the hosts (9 of 9,000).
-          The metrics include this loss.
-          Lower network.real_loss_max to reject such runs.
         The network lost 20.0% of the UDP packets to b (100 of 500).
           Check the firewalls and the links, or raise network.real_loss_max to accept this loss.
     "#]]
@@ -878,9 +768,11 @@ fn real_packet_loss_names_the_host_and_invalidates_the_run() {
 /// loses about 6.
 #[test]
 fn equal_loss_of_many_hosts_blames_none_of_them() {
-    for (more_lost, limit, status) in
-        [(0, None, "valid"), (6, None, "invalid"), (6, Some("network.real_loss_max=0.005"), "valid")]
-    {
+    for (more_lost, limit, status) in [
+        (0, None, "valid"),
+        (6, None, "invalid network-loss"),
+        (6, Some("network.real_loss_max=0.005"), "valid"),
+    ] {
         let verdict = with(|run, setup| {
             let mut agents = Vec::new();
             for (lost, hosts) in (more_lost..).zip([7, 13, 13, 9, 5, 2, 1]) {
@@ -892,8 +784,8 @@ fn equal_loss_of_many_hosts_blames_none_of_them() {
             setup.settings.extend(limit);
         });
 
-        assert_eq!(outcome(&verdict), format!("{status} network-loss"));
-        assert!(verdict.warnings[0].text.contains("between the hosts"));
+        assert_eq!(outcome(&verdict), status);
+        assert!(verdict.warnings.iter().all(|warning| warning.text.contains("between the hosts")));
     }
 }
 

@@ -1,18 +1,18 @@
 //! Rules about links, queues, connections and simulated CPUs.
 
 use rumormill_net::TrafficCounters;
-use rumormill_protocol::idle_connections;
+use rumormill_protocol::{NodeId, idle_connections};
 use rumormill_results::{
-    Problem, QueueDepths,
+    Metric, Problem, QueueDepths, Run,
     Severity::Warning,
     TransportCounts, code,
     format::pluralize,
-    metric, problem_if,
+    metric, problem_if, try_warm_up,
     units::{bytes, count, duration_us, percent},
 };
-use rumormill_scenario::TYPICAL_CPU_PER_PACKET;
+use rumormill_scenario::{Case, TYPICAL_CPU_PER_PACKET};
 
-use super::Facts;
+use super::{Facts, drift::share};
 use crate::{
     CounterSnapshot,
     collector::{End, bandwidth::KERNEL_TOLERANCE},
@@ -22,32 +22,68 @@ use crate::{
 
 /// A periodic strategy that completes less than this fraction of its rounds is behind schedule.
 const MIN_COMPLETED_SYNC_FRACTION: f64 = 0.9;
-/// Warn that CPU time isn't modeled if a real node would need more than this fraction of a core.
-const CORE_WARNING_FRACTION: f64 = 0.3;
+/// A link or CPU that is busier than this has no room for bursts.
+const FULL_FRACTION: f64 = 0.9;
+/// A link or CPU is also full if it drops more than this fraction of all packets.
+const DROPPED_FRACTION: f64 = 0.01;
 /// How many membership updates fill a 1,400 B packet. A longer queue leaves no space for writes.
 const MESSAGES_PER_PACKET: f64 = 20.0;
 
-/// Warn if handshakes exceed this fraction of the traffic.
+/// Warn if the first handshakes exceed this fraction of the traffic.
 const HANDSHAKES_WARNING_FRACTION: f64 = 0.5;
 /// Handshakes are attributed to first contacts if their fraction of the traffic in the second half of the
 /// measured phase is below this multiple of the first half's.
 const FIRST_CONTACTS_RATIO: f64 = 0.8;
-/// Handshakes are attributed to dead peers if at least this fraction of dials fails. Failed dials are
-/// expensive because they retransmit their first packet.
-const FAILED_DIALS_FRACTION: f64 = 0.3;
+/// After this many random contacts per member, a node has met 98% of them.
+const CONTACTS_PER_MEMBER: u32 = 4;
 
-const GOSSIP_HINT: &str = "Reduce the gossip load from writes, churn or false suspicions.";
+pub(super) fn full_link(Facts { run, end, .. }: &Facts<'_>) -> Option<Problem> {
+    let TransportCounts { uplink_drops, downlink_drops, .. } = run.details.transport;
+    let up = overload(run, "uplink", metric::UPLINK, uplink_drops).map(|text| (text, metric::UPLINK));
+    let down =
+        overload(run, "downlink", metric::DOWNLINK, downlink_drops).map(|text| (text, metric::DOWNLINK));
+    let (text, utilization) = up.or(down)?;
 
-pub(super) fn cpu_drops(facts: &Facts<'_>) -> Option<Problem> {
-    let packets = facts.run.details.transport.cpu_drops;
-    problem_if!(
-        packets > 0,
-        Warning,
-        "cpu-drops",
-        "{} dropped because the simulated CPUs were overloaded. Lower cluster.cpu_per_packet or reduce the \
-         traffic.",
-        pluralize(packets, "packet was", "packets were")
-    )
+    let node = run.details.busiest_nodes.get(&utilization.name()).map(|node| NodeId(*node));
+    let key = rate_key(end.case, node, utilization == metric::UPLINK);
+    Some(Problem::new(Warning, code::LINK_FULL, format!("{text} Raise {key}.")))
+}
+
+/// The key with the lowest limit on this node's link.
+fn rate_key(case: &Case, node: Option<NodeId>, is_uplink: bool) -> &'static str {
+    let (default, keys) = if is_uplink {
+        (case.network.rate, ["network.rate", "group.uplink_rate"])
+    } else {
+        (case.network.downlink_rate, ["network.downlink_rate", "group.downlink_rate"])
+    };
+    let group = case.group_link_rates().find(|(nodes, _)| node.is_some_and(|node| nodes.contains(node)));
+    let own = group.map_or(default, |(_, [up, down])| if is_uplink { up } else { down });
+
+    let own_limit = own.bits_per_second.unwrap_or(u64::MAX);
+    let mut paths = case.network_paths().filter_map(|path| path.rate.bits_per_second);
+    if is_uplink && paths.any(|limit| limit < own_limit) {
+        "network.between.rate"
+    } else {
+        keys[usize::from(own != default)]
+    }
+}
+
+pub(super) fn full_cpu(Facts { run, .. }: &Facts<'_>) -> Option<Problem> {
+    let text = overload(run, "simulated CPU", metric::NODE_CPU, run.details.transport.cpu_drops)?;
+    Some(Problem::new(Warning, code::CPU_FULL, format!("{text} Lower cluster.cpu_per_packet.")))
+}
+
+/// Describes the load on a link or CPU, if it was too high.
+fn overload(run: &Run, resource: &str, utilization: Metric, drops: u64) -> Option<String> {
+    let fraction = run.metrics.or_zero(utilization);
+    let load = if fraction > FULL_FRACTION {
+        format!("The busiest {resource} was full ({} in use)", percent(fraction))
+    } else if drops as f64 > DROPPED_FRACTION * run.details.transport.packets_sent as f64 {
+        format!("Some {resource}s were full at times, and dropped {}", pluralize(drops, "packet", "packets"))
+    } else {
+        return None;
+    };
+    Some(format!("{load}, so the figures depend on that limit and not just on the protocol."))
 }
 
 pub(super) fn cpu_not_modeled(Facts { run, end, .. }: &Facts<'_>) -> Option<Problem> {
@@ -56,33 +92,15 @@ pub(super) fn cpu_not_modeled(Facts { run, end, .. }: &Facts<'_>) -> Option<Prob
     let core_fraction = packets_per_second * TYPICAL_CPU_PER_PACKET.as_secs_f64();
     let typical_us = micros(TYPICAL_CPU_PER_PACKET);
     problem_if!(
-        is_free && core_fraction > CORE_WARNING_FRACTION,
+        is_free && core_fraction > FULL_FRACTION,
         Warning,
         "cpu-not-modeled",
         "CPU time is not modeled, but the busiest node handled {} packets per second. At {} per packet, a \
-         real node would need {} of a core and might not keep up. Set cluster.cpu_per_packet={typical_us}us \
-         to simulate this.",
+         real node would need {} of a core and might not keep up. To simulate this, use --set \
+         cluster.cpu_per_packet={typical_us}us.",
         count(packets_per_second as u64),
         duration_us(typical_us),
         percent(core_fraction)
-    )
-}
-
-pub(super) fn uplink_drops(facts: &Facts<'_>) -> Option<Problem> {
-    link_drops(facts.run.details.transport.uplink_drops, "network.rate or group.uplink_rate")
-}
-
-pub(super) fn downlink_drops(facts: &Facts<'_>) -> Option<Problem> {
-    link_drops(facts.run.details.transport.downlink_drops, "network.downlink_rate or group.downlink_rate")
-}
-
-fn link_drops(packets: u64, limits: &str) -> Option<Problem> {
-    problem_if!(
-        packets > 0,
-        Warning,
-        "link-drops",
-        "{} dropped because the traffic exceeded {limits}. Raise the link rates or send less.",
-        pluralize(packets, "packet was", "packets were")
     )
 }
 
@@ -98,47 +116,41 @@ pub(super) fn oversized_datagrams(Facts { run, end, .. }: &Facts<'_>) -> Option<
     )
 }
 
-pub(super) fn writes_behind_members(facts: &Facts<'_>) -> Option<Problem> {
-    let QueueDepths { members, writes, .. } = facts.run.details.queues?;
-    problem_if!(
-        writes.max > 0 && members.mean > MESSAGES_PER_PACKET,
-        Warning,
-        "gossip-backlog",
-        "Writes were delayed because membership updates, which take priority, filled the gossip packets. \
-         Nodes had {} updates queued on average and {} at most. {GOSSIP_HINT}",
-        count(members.mean as u64),
-        count(members.max)
-    )
-}
+/// Checks whether the nodes themselves limit the rate of gossip.
+pub(super) fn backlog(facts @ Facts { run, end, .. }: &Facts<'_>) -> Option<Problem> {
+    let QueueDepths { members, intents, writes, warnings, dropped } = run.details.queues.unwrap_or_default();
+    let closed = run.details.transport.slow_peer_disconnects;
+    let has_deaf_peers = facts.faults().any(|fault| fault.kind.suspends_nodes() || fault.kind.is_partition());
+    let remedy = if end.case.traced_workload().is_some() { "" } else { " Lower --rate." };
 
-pub(super) fn long_queues(facts: &Facts<'_>) -> Option<Problem> {
-    let QueueDepths { intents, writes, warnings, dropped, .. } = facts.run.details.queues?;
-    problem_if!(
-        warnings > 0,
-        Warning,
-        "gossip-backlog",
-        "Real nodes would log {} queue depth warnings. The longest queue held {} messages, and {} were \
-         dropped. {GOSSIP_HINT}",
-        count(warnings),
-        count(writes.max.max(intents.max)),
-        if dropped == 0 { "none".to_owned() } else { count(dropped) }
-    )
-}
-
-pub(super) fn send_queue_overflow(facts: &Facts<'_>) -> Option<Problem> {
-    let connections = facts.run.details.transport.slow_peer_disconnects;
-    let hint = if facts.faults().any(|fault| fault.kind.suspends_nodes() || fault.kind.is_partition()) {
-        "This is expected when faults pause, block or partition the receivers."
+    let text = if writes.max > 0 && members.mean > MESSAGES_PER_PACKET {
+        format!(
+            "Writes were delayed because membership updates, which take priority, filled the gossip packets. \
+             Nodes had {} of them queued on average.",
+            count(members.mean as u64)
+        )
+    } else if run.metrics.count(metric::BACKLOG_GROWS) > 0 {
+        format!(
+            "The nodes spread writes more slowly than they arrive, so latency grows with the duration.{remedy}"
+        )
+    } else if warnings > 0 {
+        format!(
+            "Real nodes would log {} queue depth warnings. The longest queue held {} messages, and {} were \
+             dropped.{}",
+            count(warnings),
+            count(writes.max.max(intents.max)),
+            if dropped == 0 { "none".to_owned() } else { count(dropped) },
+            if writes.max > intents.max { remedy } else { "" }
+        )
+    } else if closed > 0 && !has_deaf_peers {
+        format!(
+            "Full send queues closed {}. Lower --state-size.",
+            pluralize(closed, "connection", "connections")
+        )
     } else {
-        "Reduce the state size or sync less often."
+        return None;
     };
-    problem_if!(
-        connections > 0,
-        Warning,
-        "send-queue-overflow",
-        "Overflowing send queues closed {}. {hint}",
-        pluralize(connections, "connection", "connections")
-    )
+    Some(Problem::new(Warning, code::GOSSIP_BACKLOG, text))
 }
 
 pub(super) fn byte_count_mismatch(Facts { run, .. }: &Facts<'_>) -> Option<Problem> {
@@ -155,51 +167,41 @@ pub(super) fn byte_count_mismatch(Facts { run, .. }: &Facts<'_>) -> Option<Probl
     )
 }
 
-pub(super) fn sync_behind(facts: &Facts<'_>) -> Option<Problem> {
-    let fraction = facts.end.traffic.completed_sync_fraction()?;
+pub(super) fn sync_behind(Facts { end, .. }: &Facts<'_>) -> Option<Problem> {
+    let fraction = end.traffic.completed_sync_fraction()?;
+    let interval = end.case.subject().gossip.sync.and_then(|sync| sync.interval);
     problem_if!(
         fraction < MIN_COMPLETED_SYNC_FRACTION,
         Warning,
         code::SYNC_BEHIND,
-        "Only {} of the scheduled sync rounds took place because the links were still busy, so the \
-         bandwidth understates what this strategy needs. Raise node.sync_interval or network.rate.",
-        percent(fraction)
+        "Only {} of the scheduled sync rounds took place because earlier ones hadn't finished, so the \
+         bandwidth understates what this strategy needs.{}",
+        percent(fraction),
+        interval.map(|interval| format!(" Raise {}.", interval.key)).unwrap_or_default()
     )
 }
 
-/// Explains costly handshakes, unless joins or faults other than crashes cause new connections.
-pub(super) fn handshakes(Facts { run, end: End { case, traffic, .. }, .. }: &Facts<'_>) -> Option<Problem> {
-    let handshakes = run.metrics.or_zero(metric::BANDWIDTH_FOR.of_type("quic-handshake"));
-    let bandwidth = run.metrics.or_zero(metric::BANDWIDTH);
-    if handshakes <= bandwidth * HANDSHAKES_WARNING_FRACTION || changes_traffic(case) {
-        return None;
-    }
-
-    let TransportCounts { dials, handshakes_failed: failed, .. } = run.details.transport;
+/// Checks for handshakes that will stop once nodes have met, unless joins or faults cause new connections.
+pub(super) fn first_handshakes(
+    Facts { run, end: End { case, traffic, .. }, .. }: &Facts<'_>,
+) -> Option<Problem> {
+    let fraction = Some(share(run, "quic-handshake")).filter(|share| *share > HANDSHAKES_WARNING_FRACTION)?;
     let half = traffic.midpoint.as_ref().unwrap_or(&traffic.before.snapshot);
     let first = handshake_fraction(&half.counters_by_node_since(&traffic.before.snapshot));
     let second = handshake_fraction(&traffic.after.snapshot.counters_by_node_since(half));
 
-    let share = format!("QUIC handshakes made up {} of the traffic", percent(handshakes / bandwidth));
-    let cause =
-        if run.metrics.count(metric::FAILURES) > 0 && failed as f64 >= dials as f64 * FAILED_DIALS_FRACTION {
-            format!("dialing crashed peers ({} of {} attempts failed)", count(failed), count(dials))
-        } else if second < first * FIRST_CONTACTS_RATIO
-            || keeps_new_connections(traffic, dials.saturating_sub(failed))
-        {
-            let text = format!(
-                "{share} because nodes were still connecting for the first time. Increase phases.warm_up \
-                 to measure the steady state."
-            );
-            return Some(Problem::new(Warning, "short-warm-up", text));
-        } else {
-            "reconnecting".to_owned()
-        };
-    let text = format!(
-        "{share} because nodes kept {cause}. Allow for this overhead when comparing with a system that \
-         uses plain UDP."
-    );
-    Some(Problem::new(Warning, "handshake-overhead", text))
+    let TransportCounts { dials, handshakes_failed, .. } = run.details.transport;
+    let will_stop = second < first * FIRST_CONTACTS_RATIO
+        || keeps_new_connections(traffic, dials.saturating_sub(handshakes_failed));
+    let needed = case.subject().period * CONTACTS_PER_MEMBER * case.cluster.nodes as u32;
+    problem_if!(
+        will_stop && !changes_traffic(case) && run.metrics.count(metric::FAILURES) == 0,
+        Warning,
+        code::SHORT_WARM_UP,
+        "QUIC handshakes made up {} of the traffic because nodes were still connecting for the first time. {}",
+        percent(fraction),
+        try_warm_up(needed.max(2 * case.phases.warm_up).as_secs_f64())
+    )
 }
 
 /// Whether most new connections stayed open and the connection limit allows a full mesh, in which case
@@ -215,7 +217,7 @@ fn keeps_new_connections(traffic: &Traffic<'_>, opened: u64) -> bool {
 }
 
 /// The fraction of handshakes in all QUIC bytes.
-pub(super) fn handshake_fraction(counters_by_node: &[TrafficCounters]) -> f64 {
+fn handshake_fraction(counters_by_node: &[TrafficCounters]) -> f64 {
     let handshakes: u64 =
         counters_by_node.iter().map(|traffic_counters| traffic_counters.handshake_bytes).sum();
     let all: u64 = counters_by_node.iter().map(|traffic_counters| traffic_counters.quic_bytes).sum();

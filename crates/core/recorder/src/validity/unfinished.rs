@@ -1,6 +1,7 @@
 //! Events that had not reached all nodes when the run ended.
 
-use rumormill_results::{Problem, Run, Severity::Warning, metric, units::count};
+use rumormill_results::{Problem, Run, Severity::Warning, code, metric, units::count};
+use rumormill_scenario::Phases;
 
 use super::Facts;
 
@@ -39,10 +40,31 @@ impl Missing {
     }
 }
 
+/// Checks for a partition that outlasts the run, or from which the nodes didn't find back together.
+pub(super) fn split_cluster(facts @ Facts { run, end, .. }: &Facts<'_>) -> Option<Problem> {
+    let mut partitions = facts.faults().filter(|fault| fault.kind.is_partition()).peekable();
+    partitions.peek()?;
+    let is_estranged = run.details.membership.false_positive_entries > 0;
+    let is_unfinished = is_estranged || run.metrics.count(metric::UNDELIVERED) > 0;
+
+    let text = if is_unfinished && partitions.any(|fault| fault.ends_after().is_none()) {
+        "The partition never ends, so writes and membership don't converge. End it with fault.for."
+    } else if is_estranged && end.case.phases.cool_down >= Phases::MIN_FULL_COOL_DOWN {
+        "The cluster stayed split after the partition had ended, because its nodes had given each other up for \
+         dead. Figures marked > are lower bounds."
+    } else {
+        return None;
+    };
+    (!end.is_interrupted).then(|| Problem::new(Warning, code::SPLIT_CLUSTER, text))
+}
+
 pub(super) fn events(facts @ Facts { run, end, .. }: &Facts<'_>) -> Option<Problem> {
     let missing = |metric| run.samples(metric).missing;
     let writes = run.metrics.count(metric::UNDELIVERED);
-    let lost_writes = if end.case.subject().may_lose_writes { writes } else { 0 };
+    // A full cool-down is extended for as long as writes are still spreading.
+    let drain = end.case.drain_duration_max();
+    let has_drained = !drain.is_zero() && end.at < end.truth.measured.end + end.case.phases.cool_down + drain;
+    let lost_writes = if has_drained { writes } else { 0 };
     let unissued = run.metrics.count(metric::UNISSUED_WRITES);
     let joins = missing(metric::JOIN_PROPAGATION).max(missing(metric::JOIN_DISCOVERY));
     // Without any leader, no node could follow one.
@@ -50,7 +72,7 @@ pub(super) fn events(facts @ Facts { run, end, .. }: &Facts<'_>) -> Option<Probl
 
     let kinds = vec![
         Missing::new(writes, "write had not reached all nodes", "writes had not reached all nodes")
-            .hopeless(lost_writes, "This protocol may never deliver writes that a node missed."),
+            .hopeless(lost_writes, "The protocol had stopped spreading those writes."),
         Missing::new(unissued, "scheduled write had not been issued", "scheduled writes had not been issued")
             .untimed()
             .hopeless(unissued, "The writers were down or stalled."),
@@ -112,12 +134,9 @@ fn not_converged(facts: &Facts<'_>, mut kinds: Vec<Missing>) -> Option<Problem> 
 
     text.extend(kinds.iter().filter_map(|kind| kind.hint).map(|hint| format!(" {hint}")));
     if kinds.iter().any(|kind| kind.may_arrive) {
-        text += if kinds.iter().any(|kind| kind.hint.is_some()) {
-            " For the rest, increase"
-        } else {
-            " Increase"
-        };
-        text += " phases.cool_down, or check whether faults, loss or key expiry prevent convergence.";
+        let has_hints = kinds.iter().any(|kind| kind.hint.is_some());
+        text += if has_hints { " For the rest, increase" } else { " Increase" };
+        text += " phases.cool_down.";
     }
-    Some(Problem::new(Warning, "not-converged", text))
+    Some(Problem::new(Warning, code::NOT_CONVERGED, text))
 }

@@ -17,6 +17,9 @@ use crate::format::{cluster_sizes, range};
 /// Further settings are only counted, since the scenario file lists them all.
 const MAX_SETTINGS: usize = 6;
 
+/// Handshakes are worth mentioning above this share of the traffic.
+const COSTLY_HANDSHAKES_FRACTION: f64 = 0.5;
+
 pub(super) fn describe(summary: &Summary) -> Vec<Fact> {
     let clusters = summary.conditions();
     let rows = summary.checked_rows();
@@ -33,6 +36,9 @@ pub(super) fn describe(summary: &Summary) -> Vec<Fact> {
         let names = list(&distinct(stateless.iter().map(|row| row.variant.clone())));
         facts.push(Fact::new("caveat", format!("no state to replicate for {names}")));
     }
+    facts.extend(
+        resent_writes(&rows).into_iter().chain(handshakes(&rows)).map(|text| Fact::new("caveat", text)),
+    );
     if summary.is_simulated_by_default {
         let reason = format!(
             "simulated above {MAX_REAL_FULL_STATE_NODES} nodes, where full is too slow on real ones; \
@@ -60,6 +66,38 @@ pub(super) fn setting(summary: &Summary) -> String {
         Some(rate) => format!("{rate} on {nodes} {kinds} nodes{state}."),
         None => format!("{nodes} idle {kinds} nodes{state}."),
     }
+}
+
+/// Says what a log of earlier writes costs, because its length is a choice that the protocol leaves to its users.
+fn resent_writes(rows: &[&Row]) -> Option<String> {
+    let count = |row: &Row| row.cluster()?.workload.resent_writes;
+    let rows: Vec<_> = rows.iter().copied().filter(|row| count(row).is_some()).collect();
+    let writes = counted(rows.iter().filter_map(|row| count(row)), "write", "writes")?;
+    let share = range(rows.iter().filter_map(|row| share_of(row, "members")), whole_percent)?;
+    let names = list(&distinct(rows.iter().map(|row| row.variant.clone())));
+    Some(format!(
+        "{share} of the bandwidth of {names} is push/pull, which resends the last {writes}; that history \
+         is the application's choice, not the protocol's"
+    ))
+}
+
+/// Names the variants whose traffic would be much lower over plain UDP.
+fn handshakes(rows: &[&Row]) -> Option<String> {
+    let costly = rows.iter().filter_map(|row| {
+        Some((row, share_of(row, "quic-handshake").filter(|share| *share > COSTLY_HANDSHAKES_FRACTION)?))
+    });
+    let share = range(costly.clone().map(|(_, share)| share), whole_percent)?;
+    let names = list(&distinct(costly.map(|(row, _)| row.variant.clone())));
+    Some(format!("{share} of the bandwidth of {names} is QUIC handshakes"))
+}
+
+fn share_of(row: &Row, message_type: &'static str) -> Option<f64> {
+    let total = row.metrics.number(metric::BANDWIDTH).filter(|total| *total > 0.0)?;
+    Some(row.metrics.number(metric::BANDWIDTH_FOR.of_type(message_type))? / total)
+}
+
+fn whole_percent(fraction: f64) -> String {
+    format!("{:.0}%", 100.0 * fraction)
 }
 
 fn zstd_savings(rows: &[&Row]) -> Option<String> {
@@ -140,6 +178,11 @@ fn cluster_facts(clusters: &[&Conditions], strategy: Option<&str>, savings: Opti
         if !caveats.iter().any(|&other| other != caveat && other.contains(caveat)) {
             facts.push(Fact::new("caveat", caveat));
         }
+    }
+    let others = distinct(clusters.iter().flat_map(|cluster| &cluster.caveats));
+    facts.extend(others.into_iter().map(|text| Fact::new("caveat", text)));
+    if clusters.iter().any(|cluster| cluster.is_nondeterministic) {
+        facts.push(Fact::new("caveat", "the library isn't deterministic, so a rerun can give other figures"));
     }
     facts.extend(omitted_recovery(clusters).map(|text| Fact::new("caveat", text)));
     if clusters.iter().filter_map(|cluster| cluster.trace).any(|trace| trace.lacks_snapshot) {

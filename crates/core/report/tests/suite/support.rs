@@ -15,7 +15,7 @@ pub(crate) fn overflow(connections: u64) -> Problem {
         "{connections} connections were closed because their send queues overflowed. Reduce the state size \
          or sync less often."
     );
-    Problem::new(Severity::Warning, "send-queue-overflow", text)
+    Problem::new(Severity::Warning, "gossip-backlog", text)
 }
 
 /// Invalidates all metrics.

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use rumormill_protocol::settings::KeyUnit;
+use rumormill_protocol::{settings::KeyUnit, subject::History};
 use rumormill_scenario::{
     BackendKind, Boot, Case, Clock, DeclaredProtocol, FaultKind, PlannedFault, Scenario, Setting, Trace, key,
     node_unit,
@@ -55,6 +55,12 @@ pub struct Conditions {
     pub model_of: Option<String>,
     /// The model's known limitations.
     pub limitations: Option<String>,
+    /// Other facts that a reader of the figures should know, as phrases without a final period.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub caveats: Vec<String>,
+    /// Whether the nodes are a library for which the same seed can give different metrics.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_nondeterministic: bool,
     /// The modeled network. On a physical network, its latency and loss are added to these.
     pub network: Network,
     /// The measured workload.
@@ -119,11 +125,11 @@ pub struct Gossip {
 impl Gossip {
     fn new(case: &Case) -> Self {
         let node = case.subject();
-        let interval = node.sync.and_then(|sync| sync.interval).unwrap_or(node.gossip_interval);
-        let suspicion = node.suspicion_timeout.map(|timeout| timeout.for_nodes(case.cluster.nodes));
+        let interval = node.gossip.round_interval();
+        let suspicion = node.detector.suspicion_timeout.map(|timeout| timeout.for_nodes(case.cluster.nodes));
         Self {
-            fanout: node.fanout.map(|peers| peers as u64),
-            interval_seconds: node.fanout.and(Some(interval.as_secs_f64())),
+            fanout: node.gossip.fanout.map(|peers| peers as u64),
+            interval_seconds: node.gossip.fanout.and(Some(interval.as_secs_f64())),
             suspicion_seconds: suspicion.map(|timeout| timeout.as_secs_f64()),
         }
     }
@@ -159,6 +165,9 @@ pub struct Workload {
     /// How long the workload is assumed to have run before the boot, if the nodes start with a history.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub age_seconds: Option<f64>,
+    /// How many earlier writes the nodes resend in each exchange of their member tables.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub resent_writes: Option<u64>,
 }
 
 /// The values in the file or directory passed to `--values`.
@@ -279,7 +288,8 @@ impl Conditions {
             backend: case.mode().backend(),
             clock: case.mode().clock(),
             fidelity: case.mode().fidelity().map(|fidelity| fidelity.to_string()),
-            model_of: case.subject().model_of.map(str::to_owned),
+            model_of: case.subject().notes.model_of.map(str::to_owned),
+            caveats: caveats(case),
             network: Network::new(case),
             gossip: Gossip::new(case),
             workload: Workload {
@@ -293,6 +303,9 @@ impl Conditions {
                 write_bytes: has_own_size.then_some(workload.write_bytes as f64),
                 state_bytes_per_node: Some(case.stored_data().bytes as f64 / cluster.nodes as f64),
                 age_seconds: case.assumed_age().filter(|_| !starts_empty).map(|age| age.as_secs_f64()),
+                resent_writes: case
+                    .logged_writes(phases.warm_up + phases.measure / 2)
+                    .map(|writes| writes as u64),
             },
             trace: workload.trace.as_ref().map(|trace| TraceStats::new(trace, phases.measure)),
             measured_seconds: phases.measure.as_secs_f64(),
@@ -333,6 +346,21 @@ impl Conditions {
         let keys = self.settings.iter().map(|setting| &setting.key);
         self.node_units = keys.filter_map(|key| Some((key.clone(), node_unit(key, protocol)?))).collect();
     }
+}
+
+fn caveats(case: &Case) -> Vec<String> {
+    let mut caveats = Vec::from_iter(case.replaced_seeds().map(|seeds| {
+        format!("a fault stops all {seeds} seed nodes, so others stand in; list them in cluster.seeds to prevent that")
+    }));
+
+    let resends_writes = matches!(case.subject().state.history, Some(History::Log(_) | History::LastValues));
+    if resends_writes && case.has_writes() && case.steady_rate() == 0.0 {
+        let name = &case.subject().name;
+        caveats.push(format!(
+            "{name} starts without the earlier writes that it would resend in an older cluster"
+        ));
+    }
+    caveats
 }
 
 impl Network {

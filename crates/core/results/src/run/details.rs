@@ -59,6 +59,9 @@ pub struct Details {
     pub not_checked: Option<NotChecked>,
     /// Why `kernel-total` is missing.
     pub kernel_not_checked: Option<String>,
+    /// Absent if faults, stages or a trace vary the traffic on purpose.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub trend: Option<crate::Trend>,
     /// Whether catch-up is missing because the nodes don't report versions.
     pub is_catch_up_unreported: bool,
     /// The fraction of the true bandwidth that may be missing because values repeat, or 0 below 10%.

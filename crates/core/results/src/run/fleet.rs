@@ -36,6 +36,24 @@ impl FleetResult {
         })
     }
 
+    /// Facts about the hosts that don't make the run invalid.
+    pub fn caveats(&self) -> Vec<String> {
+        let shared = self.agents.iter().filter_map(|agent| {
+            let environment = agent.environment.as_ref()?;
+            let host_cores = environment.host_cores.filter(|all| environment.cores < *all)?;
+            Some((environment.cores, host_cores, &agent.name))
+        });
+        let shared = shared.min().map(|(cores, host_cores, host)| {
+            format!("the agent on {host} has only {cores} of the host's {host_cores} cores")
+        });
+
+        let loss = Self::total_loss(&self.agents).filter(|total| total.lost > 0);
+        let loss = loss.map(|total| {
+            format!("the real network lost {} of the packets", crate::units::percent(total.fraction))
+        });
+        shared.into_iter().chain(loss).collect()
+    }
+
     /// Whether the events came faster than the coordinator could record them.
     pub fn has_slow_coordinator(&self) -> bool {
         self.coordinator_busy_fraction > 1.0

@@ -5,7 +5,10 @@ use std::{
     mem::take,
 };
 
-use super::aggregate::{MergedHistograms, aggregate};
+use super::{
+    aggregate::{MergedHistograms, aggregate},
+    drift::Trends,
+};
 use crate::{
     CheapestPassing, Difference, Headline, Histograms, Invocation, Metric, Metrics, Point, Problem,
     RatioMetric, Report, Row, Run, RunEntry, Setup, Status, Summary, Threshold, Verdict, VerdictStatus, code,
@@ -52,6 +55,7 @@ struct RowData {
     /// The largest [`coverage`] of its runs. Only the runs that have it count.
     coverage: f64,
     histograms: MergedHistograms,
+    trends: Trends,
     first_run: Option<Run>,
     /// The largest fraction of a run's traffic that may be missing because values repeat.
     values_error: f64,
@@ -162,6 +166,7 @@ impl SummaryBuilder {
         }
 
         data.histograms.add(run);
+        data.trends.add(run);
         data.values_error = data.values_error.max(run.details.repeated_values_error);
         // A denominator that is a third too low already inflates a ratio by half.
         row.repeats_values = 1.0 / (1.0 - data.values_error) >= 1.0 + SEVERE_ERROR;
@@ -210,31 +215,29 @@ impl SummaryBuilder {
 
         let mut listed: Vec<_> = Metric::all().filter(|metric| metric.is_listed()).collect();
         listed.extend(self.thresholds.iter().map(Threshold::metric));
-        for (run, data) in summary.runs.iter_mut().zip(&self.runs) {
-            run.warnings.clone_from(&data.verdict.warnings);
+        let verdicts = self.verdicts();
+        for ((run, data), verdict) in summary.runs.iter_mut().zip(&self.runs).zip(&verdicts) {
+            run.warnings.clone_from(&verdict.warnings);
             for &metric in &listed {
                 run.metrics.replace(metric, data.metrics.as_ref().and_then(|metrics| metrics.get(metric)));
             }
         }
 
-        let mut verdicts = Vec::new();
+        let mut named_verdicts = Vec::new();
         for (row, data) in summary.rows.iter_mut().zip(&self.rows) {
             let runs = data.runs.iter().map(|&index| &self.runs[index]);
-            let counted = runs.clone().filter(|run| run.coverage == data.coverage);
+            let counted = runs.filter(|run| run.coverage == data.coverage);
             let values: Vec<_> = counted.filter_map(|run| run.metrics.as_ref()).collect();
             row.status =
                 data.runs.iter().map(|&index| summary.runs[index].status()).max().unwrap_or_default();
             row.metrics = aggregate(&values, &data.histograms, row.status != Status::Invalid);
 
-            let codes: BTreeSet<_> = runs
-                .clone()
-                .flat_map(|run| &run.verdict.warnings)
-                .map(|diagnostic| &diagnostic.code)
-                .collect();
-            row.warnings = codes.into_iter().cloned().collect();
-            verdicts.extend(runs.map(|run| (row.name(), &run.verdict)));
+            let own = data.runs.iter().map(|&index| &verdicts[index]);
+            let problems = own.clone().flat_map(|verdict| &verdict.warnings);
+            row.warnings = Vec::from_iter(BTreeSet::from_iter(problems.map(|problem| problem.code.clone())));
+            named_verdicts.extend(own.map(|verdict| (row.name(), verdict)));
         }
-        summary.warnings = merge_warnings(&verdicts);
+        summary.warnings = merge_warnings(&named_verdicts);
 
         summary.thresholds = self
             .thresholds
@@ -254,6 +257,21 @@ impl SummaryBuilder {
             summary.headline = self.headline(&summary, reference.headline);
         }
         summary
+    }
+
+    /// The verdict of each run, with the problems that only show in all the runs of a row.
+    fn verdicts(&self) -> Vec<Verdict> {
+        let mut verdicts: Vec<_> = self.runs.iter().map(|run| run.verdict.clone()).collect();
+        for row in &self.rows {
+            let more_specific = [code::DRIFT, code::LATE_DELIVERIES, code::WARM_UP_DELIVERIES];
+            let is_reported =
+                row.runs.iter().any(|&index| more_specific.iter().any(|code| verdicts[index].has(code)));
+            let Some(problem) = row.trends.problem().filter(|_| !is_reported) else { continue };
+            for &index in &row.runs {
+                verdicts[index].add(problem.clone());
+            }
+        }
+        verdicts
     }
 
     fn cheapest_passing(&self, summary: &Summary) -> Option<CheapestPassing> {

@@ -11,8 +11,6 @@ pub mod code {
     pub const INTERRUPTED: &str = "interrupted";
     /// The initial state didn't reach all nodes.
     pub const INCOMPLETE_STATE: &str = "incomplete-state";
-    /// The same seed can give different metrics.
-    pub const NONDETERMINISTIC_LIBRARY: &str = "nondeterministic-library";
     /// Nodes ended up with different data.
     pub const DIVERGED: &str = "diverged";
     /// Some latencies are too short for the hosts' clocks to measure.
@@ -25,6 +23,26 @@ pub mod code {
     pub const DEAD_DATA: &str = "dead-data";
     /// Skipped sync rounds make a strategy look cheaper than it is.
     pub const SYNC_BEHIND: &str = "sync-behind";
+    /// The traffic was still rising or falling.
+    pub const DRIFT: &str = "drift";
+    /// A modeled link was saturated.
+    pub const LINK_FULL: &str = "link-full";
+    /// A modeled CPU was saturated.
+    pub const CPU_FULL: &str = "cpu-full";
+    /// The nodes fell behind.
+    pub const GOSSIP_BACKLOG: &str = "gossip-backlog";
+    /// The cluster ended in several parts.
+    pub const SPLIT_CLUSTER: &str = "split-cluster";
+    /// Some events had not reached all nodes.
+    pub const NOT_CONVERGED: &str = "not-converged";
+    /// The cluster had not settled when the measurement began.
+    pub const SHORT_WARM_UP: &str = "short-warm-up";
+    /// The cluster had not recovered in time for the crash round.
+    pub const NO_CRASH_ROUND: &str = "no-crash-round";
+    /// Live nodes can't answer a probe in time.
+    pub const SHORT_PROBE_TIMEOUT: &str = "short-probe-timeout";
+    /// The machine's CPU delayed the nodes.
+    pub const CPU_OVERLOAD: &str = "cpu-overload";
 }
 
 /// A problem to add to a [`Verdict`](crate::Verdict).
@@ -80,7 +98,7 @@ impl Problem {
 /// The effect of a problem on the verdict.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Severity {
-    /// Worth knowing about, but the metrics are valid.
+    /// Something went wrong, or a figure may be off by more than about 10%. The run stays valid.
     Warning,
     /// The metrics are valid, but cover less than was planned.
     Stopped,

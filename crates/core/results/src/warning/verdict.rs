@@ -118,6 +118,13 @@ impl Verdict {
         self.warnings.iter().any(|warning| warning.code == code)
     }
 
+    /// The number of problems that no other one explains.
+    pub fn count_causes(&self) -> usize {
+        let mut runs = [self.warnings.clone()];
+        super::causes::keep_root_causes(&mut runs);
+        runs[0].len()
+    }
+
     /// The problems that make the run invalid.
     pub fn reasons(&self) -> impl Iterator<Item = &Diagnostic> {
         self.warnings.iter().filter(|warning| warning.invalidates)

@@ -56,7 +56,8 @@ pub struct ClusterSettings {
     #[serde(with = "ByteSize::<0, MAX_CONSTANT_BYTES>")]
     pub constant_bytes: usize,
     /// How long the workload is assumed to have run before a warm boot. Older clusters have higher
-    /// version numbers, and therefore larger digests.
+    /// version numbers, and therefore larger digests. The memberlist and Cassandra models also resend
+    /// writes from that time.
     #[default(Duration::from_millis(DAY))]
     #[serde(with = "Span::<0, { 10 * YEAR }>")]
     pub age: Duration,

@@ -131,7 +131,7 @@ impl ScenarioBuilder {
         let cluster = &scenario.cluster;
         let mut sizes = Vec::new();
         sizes.extend(scenario.longest_write().zip(self.size_limit(|_| true)));
-        let keeps_state = |subject: &Subject| !subject.writes_are_events;
+        let keeps_state = |subject: &Subject| !subject.state.writes_are_events;
         if cluster.keys_per_node > 0 {
             let longest = scenario.longest_value(VALUE_BYTES, cluster.value_bytes);
             sizes.extend(self.size_limit(keeps_state).map(|limit| (longest, limit)));
@@ -161,8 +161,8 @@ impl ScenarioBuilder {
     fn size_limit(&self, counts: fn(&Subject) -> bool) -> Option<SizeLimit> {
         let mut limits = Vec::new();
         for subject in self.subjects().into_iter().filter(counts) {
-            let bytes = subject.write_bytes_max.unwrap_or(MAX_VALUE_BYTES);
-            limits.push(SizeLimit { protocol: subject.name, bytes, cause: subject.write_limit_reason });
+            let bytes = subject.state.write_bytes_max.unwrap_or(MAX_VALUE_BYTES);
+            limits.push(SizeLimit { protocol: subject.name, bytes, cause: subject.state.write_limit_reason });
         }
 
         limits.into_iter().min_by_key(|limit| limit.bytes)

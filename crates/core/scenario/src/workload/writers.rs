@@ -91,7 +91,7 @@ impl Case {
 
     /// A node's index among the [key owners](Self::owner_count). `None` if it starts without keys.
     pub fn owner_index(&self, node: NodeId) -> Option<usize> {
-        if self.subject().writes_are_events {
+        if self.subject().state.writes_are_events {
             return None;
         }
         match self.cluster.owners {
@@ -103,7 +103,7 @@ impl Case {
     /// The number of nodes that start with keys, including those that join later.
     pub fn owner_count(&self) -> usize {
         match self.cluster.owners {
-            _ if self.subject().writes_are_events => 0,
+            _ if self.subject().state.writes_are_events => 0,
             Owners::All => self.total_nodes(),
             Owners::Writers => self.workload.writers.count(self.total_nodes()),
         }

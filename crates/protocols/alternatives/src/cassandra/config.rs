@@ -5,6 +5,7 @@ use std::time::Duration;
 use rumormill_protocol::{
     KeyExpiry, NodeId, Settings, Subject,
     settings::{Integer, Interval, Number},
+    subject::{Detector, Gossip, History, Membership, Notes, State},
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -54,18 +55,24 @@ impl Settings for CassandraSettings {
     fn subject(&self) -> Subject {
         Subject {
             period: GOSSIP_INTERVAL,
-            gossip_interval: GOSSIP_INTERVAL,
-            detector_warm_up: GOSSIP_INTERVAL * WARM_UP_ROUNDS,
-            uses_seeds: true,
+            detector: Detector { warm_up: GOSSIP_INTERVAL * WARM_UP_ROUNDS, ..Detector::default() },
+            membership: Membership { uses_seeds: true, ..Membership::default() },
+            gossip: Gossip { interval: GOSSIP_INTERVAL, may_lose_writes: true, ..Gossip::default() },
             // A node begins with only its built-in states, and a restart replaces all its states.
-            writes_are_events: true,
-            may_lose_writes: true,
-            key_expiry: KeyExpiry { after_restart: true, ..KeyExpiry::default() },
-            model_of: Some("Cassandra 5.0.9"),
-            limitations: Some(
-                "The Cassandra model omits queries, hints, streaming and the pauses they cause. \
-                 Byte counts apply to version 5.0 without TLS.",
-            ),
+            state: State {
+                writes_are_events: true,
+                history: Some(History::LastValues),
+                key_expiry: KeyExpiry { after_restart: true, ..KeyExpiry::default() },
+                ..State::default()
+            },
+            notes: Notes {
+                model_of: Some("Cassandra 5.0.9"),
+                limitations: Some(
+                    "The Cassandra model omits queries, hints, streaming and the pauses they cause. \
+                     Byte counts apply to version 5.0 without TLS.",
+                ),
+                warning: None,
+            },
             ..Subject::default()
         }
     }

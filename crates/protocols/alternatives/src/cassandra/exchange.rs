@@ -59,7 +59,7 @@ impl Cassandra {
         let is_full = node == self.start.me || known.generation != version.generation;
         let known_writes = if is_full { 0 } else { known.writes };
 
-        let mut writes = Vec::new();
+        let mut writes = if node == self.start.me { self.past_writes.clone() } else { Vec::new() };
         if version.writes > known_writes {
             let counter = generation_base_counter(version.restarts()) + u64::from(known_writes);
             writes.extend(self.writes.writes_after(node, counter).map(KeyWrite::from_entry));

@@ -7,8 +7,9 @@ use std::{
 
 use foca::{Config, PeriodicParams};
 use rumormill_protocol::{
-    Error, Preset, Settings, Subject, SuspicionTimeout, choices,
+    Error, Preset, Settings, Subject, choices,
     settings::{Integer, Interval, Number},
+    subject::{Detector, Gossip, Probes, State, SuspicionTimeout, Timing},
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -125,15 +126,27 @@ impl Settings for FocaSettings {
     fn subject(&self) -> Subject {
         Subject {
             period: self.probe_period,
-            probe_timeout: Some(self.probe_rtt),
-            gossip_interval: self.gossip_frequency,
-            fanout: Some(self.gossip_members),
-            suspicion_timeout: Some(SuspicionTimeout::Logarithmic(
-                self.probe_period.mul_f64(self.suspicion_mult),
-            )),
-            writes_are_events: true,
-            write_bytes_max: Some(MAX_WRITE_BYTES - KEY_BYTES),
-            may_lose_writes: true,
+            detector: Detector {
+                probes: Some(Probes {
+                    interval: Timing { key: "node.probe_period", duration: self.probe_period },
+                    timeout: Timing { key: "node.probe_rtt", duration: self.probe_rtt },
+                }),
+                suspicion_timeout: Some(SuspicionTimeout::Logarithmic(
+                    self.probe_period.mul_f64(self.suspicion_mult),
+                )),
+                ..Detector::default()
+            },
+            gossip: Gossip {
+                interval: self.gossip_frequency,
+                fanout: Some(self.gossip_members),
+                may_lose_writes: true,
+                ..Gossip::default()
+            },
+            state: State {
+                writes_are_events: true,
+                write_bytes_max: Some(MAX_WRITE_BYTES - KEY_BYTES),
+                ..State::default()
+            },
             ..Subject::default()
         }
     }

@@ -1,10 +1,13 @@
 //! Settings and presets for the memberlist model.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use rumormill_protocol::{
-    Error, Features, NodeId, Preset, Settings, Subject, SuspicionTimeout, choices,
+    Error, Features, NodeId, Preset, Settings, Subject, choices,
     settings::{As, DAY, Integer, Interval, Span, cluster_wide},
+    subject::{
+        Detector, Gossip, History, Membership, Notes, Probes, State, SuspicionTimeout, Timing, WriteLog,
+    },
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -241,34 +244,62 @@ impl Settings for MemberlistSettings {
             (user_message::write_bytes_max(self), " in a 1400-byte UDP packet")
         };
         let model_of = if self.serf { "memberlist 0.2.2 with Serf 0.9.4" } else { "memberlist 0.2.2" };
+        let warning = (self.probe_timeout > self.probe_interval).then(|| {
+            format!(
+                "`node.probe_timeout` ({:?}) exceeds `node.probe_interval` ({:?}), which leaves no time for \
+                 indirect probes, so one lost packet can cause a suspicion. Lower the timeout or raise the \
+                 interval.",
+                self.probe_timeout, self.probe_interval
+            )
+        });
+
         Subject {
-            period: self.probe_interval,
-            probe_timeout: Some(self.probe_timeout),
-            gossip_interval: self.gossip_interval,
-            fanout: Some(self.gossip_nodes),
-            suspicion_timeout: Some(SuspicionTimeout::Logarithmic(
-                self.probe_interval * self.suspicion_mult as u32,
-            )),
-            writes_are_events: true,
-            leave_time: super::leave::max_duration(self.serf),
-            write_bytes_max: Some(write_bytes_max),
-            write_limit_reason,
             supports: Features::default() | Features::ADDRESS_CHANGES,
-            uses_seeds: !self.rejoin_interval.is_zero(),
-            warning: (self.probe_timeout > self.probe_interval).then(|| {
-                format!(
-                    "`node.probe_timeout` ({:?}) exceeds \
-                                                                     `node.probe_interval` ({:?}), which \
-                                                                     leaves no time for indirect probes, so \
-                                                                     one lost packet can cause a suspicion. \
-                                                                     Lower the timeout or raise the \
-                                                                     interval.",
-                    self.probe_timeout, self.probe_interval
-                )
-            }),
-            model_of: Some(model_of),
+            period: self.probe_interval,
+            detector: Detector {
+                probes: Some(Probes {
+                    interval: Timing { key: "node.probe_interval", duration: self.probe_interval },
+                    timeout: Timing { key: "node.probe_timeout", duration: self.probe_timeout },
+                }),
+                suspicion_timeout: Some(SuspicionTimeout::Logarithmic(
+                    self.probe_interval * self.suspicion_mult as u32,
+                )),
+                ..Detector::default()
+            },
+            membership: Membership {
+                uses_seeds: !self.rejoin_interval.is_zero(),
+                leave_time: super::leave::max_duration(self.serf),
+                ..Membership::default()
+            },
+            gossip: Gossip {
+                interval: self.gossip_interval,
+                fanout: Some(self.gossip_nodes),
+                ..Gossip::default()
+            },
+            state: State {
+                writes_are_events: true,
+                history: Some(History::Log(Arc::new(self.clone()))),
+                write_bytes_max: Some(write_bytes_max),
+                write_limit_reason,
+                ..State::default()
+            },
+            notes: Notes { model_of: Some(model_of), warning, ..Notes::default() },
             ..Subject::default()
         }
+    }
+}
+
+impl WriteLog for MemberlistSettings {
+    fn capacity(&self, writers: usize, writes_per_second: f64, burst_writes: f64) -> usize {
+        if self.serf {
+            serf::buffered_events(self, writers, writes_per_second, burst_writes)
+        } else {
+            user_message::MAX_RECENT
+        }
+    }
+
+    fn exchange_interval(&self, nodes: usize) -> Duration {
+        self.scaled_push_pull_interval(nodes)
     }
 }
 

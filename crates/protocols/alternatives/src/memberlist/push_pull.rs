@@ -260,11 +260,7 @@ impl Memberlist {
                     self.handle_event(Arc::clone(event), false);
                 }
             }
-            UserState::Application(messages) => {
-                for message in messages {
-                    self.handle_user_message(Arc::clone(message), false);
-                }
-            }
+            UserState::Application(writes) => self.merge_recent_writes(writes),
         }
 
         if purpose == Some(PushPullPurpose::Join) {

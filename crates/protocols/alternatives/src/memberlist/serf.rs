@@ -2,11 +2,11 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use rumormill_protocol::{Dot, Event, NodeId, Time, Value};
+use rumormill_protocol::{Dot, Entry, Event, NodeId, Time, Value};
 use smart_default::SmartDefault;
 
 use super::{
-    Memberlist, NodeLifecycle,
+    Memberlist, MemberlistSettings, NodeLifecycle,
     identity::Encoding,
     member::{Member, State},
     message::{MemberlistMessage, UserEvent},
@@ -21,6 +21,31 @@ pub(super) const MAX_WRITE_BYTES: usize = 440;
 /// Maximum number of intents to buffer for unknown members.
 const MAX_INTENTS: usize = 4_096;
 
+/// Bounds the memory for the events from before the boot.
+const MAX_BUFFERED_EVENTS: f64 = 32_768.0;
+
+/// How many events a full buffer holds. It has one slot per Lamport time.
+///
+/// Events share a time until a node that has seen one of them writes. If the informed fraction of n writers grows
+/// logistically at a rate g, then r writes per second take ln(n (e^(g/r) − 1) + 1) / g to hit such a node. A burst
+/// takes as many times as its busiest writer has events, which is about m + √(2 m ln n) for a mean of m.
+pub(super) fn buffered_events(
+    settings: &MemberlistSettings,
+    writers: usize,
+    writes_per_second: f64,
+    burst_writes: f64,
+) -> usize {
+    let writers = writers.max(1) as f64;
+    let growth_per_second = settings.gossip_nodes as f64 / settings.gossip_interval.as_secs_f64();
+    let per_write = growth_per_second / writes_per_second;
+    // Rearranged so that a low rate can't overflow.
+    let at_random = 1.0 + ((writers - 1.0) * -(-per_write).exp_m1()).ln_1p() / per_write;
+
+    let mean = burst_writes / writers;
+    let in_bursts = burst_writes / (mean + (2.0 * mean * writers.ln()).sqrt()).max(1.0);
+    (EVENT_BUFFER as f64 * at_random.max(in_bursts)).min(MAX_BUFFERED_EVENTS) as usize
+}
+
 #[derive(Debug, SmartDefault)]
 pub(super) struct Serf {
     #[default(1)]
@@ -32,6 +57,8 @@ pub(super) struct Serf {
     /// Recent events, by their Lamport time modulo [`EVENT_BUFFER`]. A newer time replaces the older one in
     /// its slot.
     recent: BTreeMap<u64, Vec<Arc<UserEvent>>>,
+    /// The events from before the boot, which are spread evenly over the slots that `recent` hasn't taken yet.
+    past: Arc<[Entry]>,
     /// Buffered intents for unknown members: the Lamport time, and whether it is a leave.
     early: BTreeMap<NodeId, (u64, bool)>,
     pub(super) intents: Queue,
@@ -39,9 +66,11 @@ pub(super) struct Serf {
 }
 
 impl Serf {
-    /// Sets the clock as if `members` nodes had joined sequentially.
-    pub(super) const fn load(&mut self, members: usize) {
+    /// Sets the clock as if `members` nodes had joined sequentially, and then sent the `past` events.
+    pub(super) fn load(&mut self, members: usize, past: &Arc<[Entry]>) {
         self.clock = members as u64 + 1;
+        self.event_clock = EVENT_BUFFER.min(past.len() as u64) + 1;
+        self.past = Arc::clone(past);
     }
 
     pub(super) fn witness(&mut self, time: u64) {
@@ -54,7 +83,16 @@ impl Serf {
 
     /// The state for a push/pull.
     pub(super) fn state(&self) -> SerfState {
-        let events = self.recent.values().flatten().map(Arc::clone).collect();
+        let mut events: Vec<_> = self.recent.values().flatten().map(Arc::clone).collect();
+        let count = self.past.len() as u64;
+        for (index, Entry { dot, key, value, .. }) in (0..).zip(&*self.past) {
+            let time = index * EVENT_BUFFER.min(count) / count + 1;
+            if !self.recent.contains_key(&(time % EVENT_BUFFER)) {
+                events.push(Arc::new(UserEvent::new(time, *dot, key, Arc::clone(value))));
+            }
+        }
+
+        events.sort_by_key(|event| event.time % EVENT_BUFFER);
         SerfState { clock: self.clock, event_clock: self.event_clock, events }
     }
 
@@ -126,6 +164,10 @@ impl Memberlist {
 
     pub(super) fn handle_event(&mut self, event: Arc<UserEvent>, is_gossip: bool) {
         self.writes_received += 1;
+        // An event from before the boot is no news to anyone.
+        if event.dot.counter == 0 {
+            return;
+        }
         if !self.serf.insert_event(&event) {
             if event.time < self.serf.ignored_before {
                 self.out.emit(Event::Ignored(event.dot));

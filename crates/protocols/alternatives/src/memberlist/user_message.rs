@@ -7,7 +7,7 @@ use std::{
 };
 
 use rumormill_protocol::{
-    DecodeError, Dot, Event, NodeId, Reader, Sink, Value, length, put_bytes, put_varint,
+    DecodeError, Dot, Entry, Event, NodeId, Reader, Sink, Value, length, put_bytes, put_varint,
 };
 
 use super::{
@@ -19,7 +19,7 @@ use super::{
 use crate::{member_table::MAX_MEMBERS, writer_version::SeenCounters};
 
 /// Limits on the writes in a push/pull. The oldest are dropped first.
-const MAX_RECENT: usize = 4_096;
+pub(super) const MAX_RECENT: usize = 4_096;
 const MAX_RECENT_BYTES: usize = 16 << 20;
 
 /// Protobuf tags for the length-delimited fields of Alertmanager's `Part`.
@@ -68,23 +68,44 @@ fn read_field<'a>(reader: &mut Reader<'a>, field: u8) -> Result<&'a [u8], Decode
     }
 }
 
-/// Encodes the application state for a push/pull.
-pub(super) fn put_state(out: &mut impl Sink, messages: &[Arc<UserMessage>]) {
-    for message in messages {
-        out.put(&[PART]);
-        put_varint(out, length(|out| message.put(out)) as u64);
-        message.put(out);
-    }
+/// The application state in a push/pull: the latest writes, oldest first.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(super) struct RecentWrites {
+    /// Those from before the boot, which all nodes share. They only fill the space that `messages` leaves.
+    past: Arc<[Entry]>,
+    messages: Vec<Arc<UserMessage>>,
 }
 
-pub(super) fn read_state(mut reader: Reader<'_>) -> Result<Vec<Arc<UserMessage>>, DecodeError> {
-    let mut messages = Vec::new();
-    while reader.remaining() > 0 {
-        let mut part = Reader::new(read_field(&mut reader, PART)?);
-        messages.push(Arc::new(UserMessage::read(&mut part)?));
-        part.finish()?;
+impl RecentWrites {
+    pub(super) fn is_empty(&self) -> bool {
+        self.past.is_empty() && self.messages.is_empty()
     }
-    Ok(messages)
+
+    pub(super) fn put(&self, out: &mut impl Sink) {
+        let mut put_part = |message: &UserMessage| {
+            out.put(&[PART]);
+            put_varint(out, length(|out| message.put(out)) as u64);
+            message.put(out);
+        };
+
+        let evicted = (self.past.len() + self.messages.len()).saturating_sub(MAX_RECENT);
+        for Entry { dot, key, value, .. } in self.past.iter().skip(evicted) {
+            put_part(&UserMessage::new(*dot, key, Arc::clone(value)));
+        }
+        for message in &self.messages {
+            put_part(message);
+        }
+    }
+
+    pub(super) fn read(mut reader: Reader<'_>) -> Result<Self, DecodeError> {
+        let mut messages = Vec::new();
+        while reader.remaining() > 0 {
+            let mut part = Reader::new(read_field(&mut reader, PART)?);
+            messages.push(Arc::new(UserMessage::read(&mut part)?));
+            part.finish()?;
+        }
+        Ok(Self { past: Arc::default(), messages })
+    }
 }
 
 /// Maximum value size. The rest of the packet holds the message type (1 byte), two field tags (2), the
@@ -99,15 +120,17 @@ pub(super) struct UserMessages {
     /// Writes awaiting gossip.
     pub(super) queue: Queue,
     known: BTreeMap<NodeId, SeenCounters>,
-    /// The newest writes, oldest first.
+    /// The writes from before the boot.
+    pub(super) past: Arc<[Entry]>,
+    /// The newest writes since then, oldest first.
     recent: VecDeque<Arc<UserMessage>>,
     recent_bytes: usize,
 }
 
 impl UserMessages {
     /// The state for a push/pull.
-    pub(super) fn recent(&self) -> Vec<Arc<UserMessage>> {
-        self.recent.iter().map(Arc::clone).collect()
+    pub(super) fn recent(&self) -> RecentWrites {
+        RecentWrites { past: Arc::clone(&self.past), messages: self.recent.iter().map(Arc::clone).collect() }
     }
 
     /// Stores a write. Returns whether it is new.
@@ -138,6 +161,16 @@ impl Memberlist {
             self.user_messages.queue.push(None, message, bytes);
         }
         fits
+    }
+
+    pub(super) fn merge_recent_writes(&mut self, state: &RecentWrites) {
+        if self.user_messages.past.is_empty() {
+            self.user_messages.past = Arc::clone(&state.past);
+        }
+        self.writes_received += state.past.len().min(MAX_RECENT.saturating_sub(state.messages.len())) as u64;
+        for message in &state.messages {
+            self.handle_user_message(Arc::clone(message), false);
+        }
     }
 
     /// Handles a write from gossip or a push/pull. Only the former are rebroadcast, as in Alertmanager
@@ -185,10 +218,10 @@ mod tests {
             let dot = Dot { writer: NodeId(17), counter };
             Arc::new(UserMessage::new(dot, "key", vec![7; 200 * counter as usize].into()))
         };
-        let messages = [message(1), message(2)];
+        let recent = RecentWrites { messages: vec![message(1), message(2)], ..RecentWrites::default() };
         let mut state = Vec::new();
-        put_state(&mut state, &messages);
-        assert_eq!(read_state(Reader::new(&state)).as_deref(), Ok(&messages[..]));
+        recent.put(&mut state);
+        assert_eq!(RecentWrites::read(Reader::new(&state)), Ok(recent));
         let encoding = Encoding { serf: false, ..Encoding::PLAIN };
         assert_eq!(MemberlistMessage::User(message(1)).length(encoding), 1 + 2 + 8 + 3 + 200);
     }

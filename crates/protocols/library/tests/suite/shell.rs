@@ -127,11 +127,7 @@ fn metrics_that_a_library_lacks_are_not_reported() {
     );
     assert!(variant.verdict.status.is_valid(), "{:?}", variant.verdict);
 
-    assert!(
-        variant.verdict.warnings.iter().any(|warning| warning.code == "nondeterministic-library"),
-        "{:?}",
-        variant.verdict
-    );
+    assert!(variant.conditions.is_nondeterministic);
 }
 
 /// UDP carries at most 65,507 B.

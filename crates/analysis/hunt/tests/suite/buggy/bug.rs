@@ -97,6 +97,6 @@ pub(crate) struct HeartbeatSettings {
 impl Settings for HeartbeatSettings {
     fn subject(&self) -> Subject {
         let period = self.heartbeat_interval;
-        Subject { period, gossip_interval: period, ..Subject::default() }
+        Subject { period, ..Subject::default() }
     }
 }

@@ -155,7 +155,7 @@ fn steps(command: &str, run: &Run, repeated: &Run) -> Vec<CheckStep> {
     }
 
     steps.push(CheckStep::new(
-        run.event_hash == repeated.event_hash || run.verdict.has(code::NONDETERMINISTIC_LIBRARY),
+        run.event_hash == repeated.event_hash || run.conditions.is_nondeterministic,
         "runs are deterministic, or the library declares `lacks repeatability`",
     ));
     steps

@@ -55,7 +55,8 @@ impl Backlog {
         self.growth >= MIN_GROWTH
     }
 
-    pub(super) fn new(mut writes: Vec<WriteLatency>) -> Self {
+    /// A rise of up to `slack` doesn't count as growth.
+    pub(super) fn new(mut writes: Vec<WriteLatency>, slack: Duration) -> Self {
         let length = writes.len() / 3;
         if length < MIN_THIRD_WRITES {
             return Self::default();
@@ -73,7 +74,8 @@ impl Backlog {
         }
 
         let growth = rise / (last.at - first.at);
-        let is_large = rise >= MIN_RISE_SECONDS.max(MIN_RISE_FRACTION * first.median) && growth >= MIN_GROWTH;
+        let rise_min = MIN_RISE_SECONDS.max(MIN_RISE_FRACTION * first.median).max(slack.as_secs_f64());
+        let is_large = rise >= rise_min && growth >= MIN_GROWTH;
         let is_steady =
             (middle.median - first.median).min(last.median - middle.median) >= MIN_STEP_FRACTION * rise;
         let exceeds_noise = last.lower - first.upper >= MIN_GAP_FRACTION * rise;
@@ -110,7 +112,7 @@ mod tests {
             scheduled_at: Time::ZERO + Duration::from_secs_f64(at),
             latency: Duration::from_secs_f64(latency(at)),
         });
-        Backlog::new(writes.collect())
+        Backlog::new(writes.collect(), Duration::ZERO)
     }
 
     #[test]
@@ -156,6 +158,6 @@ mod tests {
             scheduled_at: Time::ZERO + Duration::from_secs(second),
             latency: Duration::from_secs(second),
         });
-        assert_eq!(Backlog::new(writes.collect()), Backlog::default());
+        assert_eq!(Backlog::new(writes.collect(), Duration::ZERO), Backlog::default());
     }
 }

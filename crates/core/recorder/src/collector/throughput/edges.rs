@@ -2,11 +2,11 @@
 //!
 //! The phase pays for the first and not for the second, so its bandwidth is only right if they balance.
 
-use std::ops::Range;
+use std::{ops::Range, time::Duration};
 
 use rumormill_protocol::Time;
-use rumormill_results::{Problem, Severity::Warning, code};
-use rumormill_scenario::{Case, Values};
+use rumormill_results::{Problem, Severity::Warning, code, try_duration, try_warm_up};
+use rumormill_scenario::{Case, Phases, Values};
 
 use crate::{collector::End, truth::WriteCoverage};
 
@@ -68,7 +68,7 @@ impl Edges {
         let case = end.case;
         let mut growth = self.delayed[1] - self.delayed[0];
         // A write that the protocol has given up on costs nothing more.
-        if !case.subject().may_lose_writes {
+        if !case.subject().gossip.may_lose_writes {
             growth += self.missing[1] - self.missing[0];
         }
 
@@ -82,24 +82,38 @@ impl Edges {
         let measured = &end.truth.measured;
         let drained_at = if self.delayed[1] > 0.0 { self.last_arrival } else { end.at };
         Some(if growth > 0.0 {
-            let needed = drained_at - measured.end;
-            let [longer, needed] =
-                [measured.end - measured.start + needed, needed].map(|time| time.as_secs_f64().ceil());
             let text = format!(
-                "{:.0}% of deliveries arrived after the measurement ended, so bandwidth \
-                 is a lower bound. If it ends in a burst, try --duration {longer}s (with stages, add a \
-                 quiet one instead). Otherwise, add {needed}s to phases.warm_up, or use --from for a trace.",
-                100.0 * (growth / self.due).min(1.0)
+                "{:.0}% of deliveries arrived after the measurement ended, so bandwidth is a lower bound. {}",
+                100.0 * (growth / self.due).min(1.0),
+                remedy_for_late(case, drained_at - measured.end, growth / self.due)
             );
             Problem::new(Warning, code::LATE_DELIVERIES, text)
         } else {
             let text = format!(
                 "{:.0}% of deliveries were left over from the warm-up, so bandwidth is \
-                 overstated. Measure more writes, or end the warm-up at a quieter moment.",
+                 overstated. Measure more writes.",
                 100.0 * growth / (growth - self.due)
             );
             Problem::new(Warning, code::WARM_UP_DELIVERIES, text)
         })
+    }
+}
+
+/// How to balance the ends, if the last delivery came `tail` after the phase and `imbalance` of them were late.
+fn remedy_for_late(case: &Case, tail: Duration, imbalance: f64) -> String {
+    let Phases { warm_up, measure, .. } = case.phases;
+    let is_steady = case.traced_workload().is_none() && case.workload.writes_per_second > 0.0;
+
+    if !case.stages.is_empty() {
+        format!("End with a stage of {}s without writes.", tail.as_secs_f64().ceil())
+    } else if !is_steady {
+        try_duration((measure + tail).as_secs_f64())
+    } else if case.faults.is_empty() && case.writes.is_empty() && warm_up < tail {
+        try_warm_up(2.0 * tail.as_secs_f64())
+    } else {
+        // Steady writes go on in a longer phase, so it also has to dilute what is in flight at its end.
+        let diluted = measure.mul_f64(2.0 * imbalance.min(1.0) / MAX_IMBALANCE);
+        try_duration(diluted.max(measure + tail).as_secs_f64())
     }
 }
 

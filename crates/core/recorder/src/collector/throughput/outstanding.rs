@@ -69,20 +69,22 @@ impl Outstanding {
     }
 
     /// Whether the minimum count rises from each quarter to the next. Bursts and periodic rounds only raise
-    /// the maximum.
-    pub(super) fn falls_behind(&self, offered_pairs: f64, receivers: f64) -> bool {
+    /// the maximum. A rise of up to `tolerated_pairs` is chance.
+    pub(super) fn falls_behind(&self, offered_pairs: f64, receivers: f64, tolerated_pairs: f64) -> bool {
         let minima: Vec<_> = self.counts().chunks(QUARTER).map(lowest).collect();
         let rise = minima[3] - minima[0];
         rise > (BEHIND_FRACTION * RISE_SPAN_FRACTION * offered_pairs).max(MIN_BEHIND_WRITES * receivers)
+            && rise > tolerated_pairs
             && minima.windows(2).all(|pair| pair[1] - pair[0] >= MIN_STEP_FRACTION * rise)
     }
 
     /// Whether the count rises steeply in the last parts, as after a late stage with too many writes.
-    pub(super) fn ends_behind(&self, offered_pairs: f64, receivers: f64) -> bool {
+    pub(super) fn ends_behind(&self, offered_pairs: f64, receivers: f64, tolerated_pairs: f64) -> bool {
         let counts = self.counts();
         let early_peak = counts[..POINTS / 2].iter().copied().fold(MIN_BEHIND_WRITES * receivers, f64::max);
         let rises = counts[POINTS - QUARTER / 3..].is_sorted_by(|earlier, later| earlier < later);
         rises
+            && counts[POINTS - 1] > tolerated_pairs
             && counts[POINTS - 1]
                 > (STEEP_FACTOR * early_peak).max(STEEP_FACTOR * BEHIND_FRACTION * offered_pairs)
     }
