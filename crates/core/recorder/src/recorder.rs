@@ -371,6 +371,9 @@ impl<'a> Recorder<'a> {
         truth.joins.record_down(at, node, departure.was_always_up);
         truth.keys.record_down(node, at, &truth.generations);
         truth.generations.end(node, at);
+        if truth.faults.has_only_stranded_nodes(&truth.generations) {
+            truth.keys.record_extinction();
+        }
         truth.writes.record_down(node);
         truth.bootstrap.record_down(node);
         truth.false_suspicions.record_down(node);

@@ -5,6 +5,8 @@ use std::time::Duration;
 use rumormill_protocol::{NodeId, NodeSet, Time};
 use rumormill_scenario::{FaultKind, PlannedFault};
 
+use super::Generations;
+
 /// How long nodes count as unhealthy after a fault. They need time to correct their view.
 const RECOVERY_TIME: Duration = Duration::from_secs(1);
 
@@ -88,6 +90,22 @@ impl Faults {
     /// All nodes that a scenario fault ever affects.
     pub(crate) fn all_targets(&self) -> NodeSet {
         self.all.iter().flat_map(|fault| fault.planned.nodes.iter().copied()).collect()
+    }
+
+    /// Whether every live node started empty during a partition, with no older node on its side to learn from.
+    pub(crate) fn has_only_stranded_nodes(&self, generations: &Generations) -> bool {
+        let active =
+            self.all.iter().filter(|fault| fault.is_active() && fault.planned.kind == FaultKind::Partition);
+        let mut partitions = active.filter_map(|fault| Some((&fault.planned, fault.began_at?)));
+        generations.count_up() > 0
+            && partitions.any(|(partition, began_at)| {
+                let is_new = |node| generations.generation_began_at(node).is_some_and(|at| at > began_at);
+                let is_stranded = |node| {
+                    is_new(node)
+                        && generations.ids().all(|other| is_new(other) || partition.separates(node, other))
+                };
+                generations.ids().filter(|&node| generations.is_up_now(node)).all(is_stranded)
+            })
     }
 
     /// Whether a partition currently separates the two nodes. Mismatched encryption keys don't count because

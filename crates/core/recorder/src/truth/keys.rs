@@ -211,6 +211,13 @@ impl ExpectedKeys {
         }
     }
 
+    /// Records that the last node with the cluster's state went down, so that no earlier write has to persist.
+    pub(crate) fn record_extinction(&mut self) {
+        for generation in self.writers.iter_mut().flat_map(|writer| &mut writer.ended) {
+            generation.required = 0;
+        }
+    }
+
     /// Records that the node that just went down left gracefully.
     pub(crate) fn record_leave(&mut self, node: NodeId, at: Time) {
         let Some(writer) = self.writers.get_mut(node.index()) else { return };
