@@ -26,7 +26,7 @@ pub(super) fn sentence(summary: &Summary, supplement: &Supplement<'_>) -> Option
         Supplement::PassingSettings(count) if *count == summary.rows.len() => {
             "Every setting passes".to_owned()
         }
-        Supplement::PassingSettings(count) => format!("{count} of the {} settings pass", summary.rows.len()),
+        Supplement::PassingSettings(count) => format!("Of the {} settings, {count} pass", summary.rows.len()),
         Supplement::Rivals(winner, rivals) => {
             let names = Vec::from_iter(rivals.iter().map(|row| row.variant.clone()));
             let verb = if names.len() == 1 { "is" } else { "are" };
