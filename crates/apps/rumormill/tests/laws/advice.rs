@@ -32,8 +32,8 @@ const TROUBLE: Menu<'_> = &[
 const ALARMS: &[(&str, &str, &str)] = &[
     ("node.sync = 'full'; network.rate = '20kbit'", "link-full", "network.rate = '10mbit'"),
     ("node.sync = 'full'; network.downlink_rate = '20kbit'", "link-full", "network.downlink_rate = '10mbit'"),
-    ("cluster.cpu_per_packet = '300ms'", "cpu-full", "cluster.cpu_per_packet = '1ms'"),
-    ("network.latency = '300ms'; phases.warm_up = '20s'", "short-probe-timeout", ""),
+    ("cluster.cpu_per_packet = '60ms'", "cpu-full", "cluster.cpu_per_packet = '1ms'"),
+    ("node.sync = 'rumor'; network.latency = '300ms'; phases.warm_up = '1m'", "short-probe-timeout", ""),
     (
         "protocol = 'foca'; workload.writes_per_second = 0; network.latency = '300ms'",
         "short-probe-timeout",
@@ -144,6 +144,8 @@ fn healthy_runs_are_quiet() {
     for settings in [
         "cluster.nodes = 35",
         "workload.writers = 1; workload.delete_fraction = 0.1",
+        "node.sync = 'full'; workload.delete_fraction = 0.1",
+        "protocol = 'cassandra'; cluster.keys_per_node = 20",
         "network.latency = '150ms'; phases.crash_round = true",
         "node.sync = 'full'; node.sync_interval = '10s'",
         "node.sync_interval = '5s'; phases.measure = '10s'",

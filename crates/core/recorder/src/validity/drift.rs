@@ -47,7 +47,10 @@ pub(super) fn resent_state(Facts { run, end, .. }: &Facts<'_>) -> Option<Problem
 
     let (from_bytes, to_bytes) = before.mean().zip(after.mean())?;
     let change_bytes = (to_bytes - from_bytes).abs();
-    let error = f64::from(LONGER_RUN - 1) * change_bytes / (from_bytes + to_bytes) * share(run, "full-state");
+    // The state approaches its limit exponentially, at the pace at which writes replace the keys.
+    let turnovers = run.metrics.or_zero(metric::WRITES) / keys;
+    let phases_ahead = turnovers.recip().min(f64::from(LONGER_RUN - 1) / 2.0);
+    let error = phases_ahead * change_bytes / from_bytes.midpoint(to_bytes) * share(run, "full-state");
 
     // A trace with a snapshot is replayed as it was recorded.
     let remedy = match case.traced_workload() {
@@ -55,7 +58,10 @@ pub(super) fn resent_state(Facts { run, end, .. }: &Facts<'_>) -> Option<Problem
         Some(_) => "Begin the trace with a snapshot (rows without a time).".to_owned(),
         None if case.workload.writes_per_second > 0.0 => {
             let keys = keys + (case.writers().len() * case.workload.hot_keys) as f64;
-            let seconds = WRITES_PER_KEY * keys / case.workload.writes_per_second;
+            // Large initial values matter for longer.
+            let size_ratio = case.cluster.value_bytes as f64 / case.workload.write_bytes.max(1) as f64;
+            let seconds =
+                (WRITES_PER_KEY + size_ratio.max(1.0).ln()) * keys / case.workload.writes_per_second;
             try_warm_up(seconds.max(2.0 * run.details.warm_up_seconds))
         }
         None => "Use --value-size to make initial and written values the same size.".to_owned(),

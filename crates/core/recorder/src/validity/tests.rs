@@ -325,7 +325,7 @@ fn a_busy_machine_saturates_only_programs() {
         The machine's CPU utilization was 91.0%, which leaves no headroom for bursts.
           Run fewer nodes (about 70 fit on this machine).
     "#]]
-        .assert_eq(&described(&[(1.0, "on=local"), (0.9, "on=programs"), (0.91, "on=programs")].map(busy)));
+    .assert_eq(&described(&[(1.0, "on=local"), (0.9, "on=programs"), (0.91, "on=programs")].map(busy)));
 }
 
 #[test]
@@ -709,7 +709,8 @@ fn one_slow_host_saturates_the_run_and_is_named() {
           Run fewer nodes.
         On b: The container was throttled in 50.0% of the scheduling periods.
           Raise the container's CPU limit of 2 cores.
-    "#]].assert_eq(&texts(&verdicts));
+    "#]]
+    .assert_eq(&texts(&verdicts));
 }
 
 #[test]

@@ -104,9 +104,10 @@ fn remedy_for_late(case: &Case, tail: Duration, imbalance: f64) -> String {
     let Phases { warm_up, measure, .. } = case.phases;
     let is_steady = case.traced_workload().is_none() && case.workload.writes_per_second > 0.0;
 
-    if !case.stages.is_empty() {
+    // A final stage without writes stretches with the duration.
+    if case.stages.last().is_some_and(|stage| stage.writes_per_second > 0.0) {
         format!("End with a stage of {}s without writes.", tail.as_secs_f64().ceil())
-    } else if !is_steady {
+    } else if !is_steady || !case.stages.is_empty() {
         try_duration((measure + tail).as_secs_f64())
     } else if case.faults.is_empty() && case.writes.is_empty() && warm_up < tail {
         try_warm_up(2.0 * tail.as_secs_f64())
