@@ -10,7 +10,7 @@ const NODES: &str = "cluster.nodes";
 const RATE: &str = "workload.writes_per_second";
 
 /// Display names for keys whose last segment would be unclear.
-const NOUNS: [(&str, &str); 16] = [
+const NOUNS: [(&str, &str); 17] = [
     (RATE, "writes per second"),
     ("cluster.state_bytes", "state per node"),
     ("cluster.value_bytes", "value size"),
@@ -27,6 +27,7 @@ const NOUNS: [(&str, &str); 16] = [
     ("workload.joins_per_second", "join rate"),
     ("workload.leaves_per_second", "leave rate"),
     ("node.sync_interval", "interval"),
+    ("node.zone_aware", "zone awareness"),
 ];
 
 /// A key with at least two values.
