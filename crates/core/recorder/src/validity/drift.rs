@@ -24,8 +24,10 @@ const WRITES_PER_KEY: f64 = 4.0;
 
 /// Checks the state of the nodes that were always up, if full-state transfers make the bandwidth depend on it.
 pub(super) fn resent_state(Facts { run, end, .. }: &Facts<'_>) -> Option<Problem> {
-    let (case, traffic) = (end.case, end.traffic);
-    let (mut before, mut after) = (Moments::default(), Moments::default());
+    let case = end.case;
+    let traffic = end.traffic;
+    let mut before = Moments::default();
+    let mut after = Moments::default();
     let pairs = traffic.before.snapshot.nodes.iter().zip(&traffic.after.snapshot.nodes);
     for (id, (first, last)) in (0..).map(NodeId).zip(pairs) {
         if let Some((first, last)) = first.own_bytes.zip(last.own_bytes)
@@ -80,7 +82,8 @@ pub(super) fn resent_state(Facts { run, end, .. }: &Facts<'_>) -> Option<Problem
 
 /// Checks the past writes that a model resends. They accumulate so slowly that no trend shows it.
 pub(super) fn filling_history(Facts { run, end, .. }: &Facts<'_>) -> Option<Problem> {
-    let (case, phases) = (end.case, &end.case.phases);
+    let case = end.case;
+    let phases = &case.phases;
     let rate = Some(case.steady_rate()).filter(|rate| *rate > 0.0)?;
 
     // An age is a condition of the result, but a cluster without one is compared with its steady state.

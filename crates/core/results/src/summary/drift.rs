@@ -88,7 +88,8 @@ impl Trends {
         let runs: Vec<_> =
             self.runs.iter().map(|run| (relative(&run.bandwidth), relative(&run.deliveries))).collect();
 
-        let (mut covariance, mut variance) = (0.0, 0.0);
+        let mut covariance = 0.0;
+        let mut variance = 0.0;
         for (bandwidth, deliveries) in &runs {
             for (bytes, writes) in residuals(bandwidth).zip(residuals(deliveries)) {
                 covariance += bytes * writes;
@@ -165,7 +166,8 @@ fn fit(parts: &[f64]) -> f64 {
 
 /// The deviations from the least-squares line.
 fn residuals(parts: &[f64]) -> impl Iterator<Item = f64> {
-    let (level, slope) = (mean(parts).0, fit(parts));
+    let (level, _) = mean(parts);
+    let slope = fit(parts);
     centered_times(parts).zip(parts).map(move |(time, part)| part - level - slope * time)
 }
 
