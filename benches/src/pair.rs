@@ -38,7 +38,7 @@ impl Default for PairTemplate {
         let quic = QuicTemplate {
             seed: 1,
             make: make_nodes::<Node>(Arc::new(Config::from(SyncStrategy::DELTA_TREE))),
-            transport: transport(IDLE_TIMEOUT, links.ack_delay),
+            transport: transport(IDLE_TIMEOUT, &links),
             links,
             epoch: Instant::now(),
             endpoint: authority.endpoint_config(NodeId(0)),

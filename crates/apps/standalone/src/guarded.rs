@@ -82,7 +82,7 @@ impl Protocol for GuardedNode {
 
         if fetches {
             // The node answers with its inventory and its digest, which make the peer send what is missing.
-            for request in [Body::EndedGenerationsHash { hash: u64::MAX }, Body::DigestRequest] {
+            for request in [Body::GapSketch(Vec::new()), Body::DigestRequest] {
                 self.node.handle_message(now, from, plain(request));
             }
         }

@@ -90,7 +90,7 @@ fn template(
     QuicTemplate {
         seed: random(),
         make: make_nodes::<GuardedNode>(guard),
-        transport: transport(links.quic_idle_timeout(), links.ack_delay),
+        transport: transport(links.quic_idle_timeout(), &links),
         links,
         epoch: Instant::now(),
         endpoint: authority.endpoint_config(me),

@@ -111,7 +111,7 @@ impl LocalCluster {
         optimizations.push(Optimization::SharedCertificateChecks);
 
         let epoch = Instant::now();
-        let transport = transport(spec.idle_timeout, spec.links.ack_delay);
+        let transport = transport(spec.idle_timeout, &spec.links);
         let context = Arc::new(ClusterContext {
             shards,
             first,

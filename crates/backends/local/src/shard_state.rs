@@ -15,7 +15,7 @@ use crate::{
 /// Maximum number of undrained events per shard.
 pub(crate) const MAX_EVENTS: usize = 1 << 25;
 
-/// Maximum concurrent dials per shard. A handshake takes 0.5 ms of CPU time and times out after 3 s, so
+/// Maximum concurrent dials per shard. A handshake takes 0.5 ms of CPU time and times out in seconds, so
 /// thousands at once would all time out and retry. Dials to dead nodes count too, although they cost no CPU
 /// time.
 const MAX_DIALS: usize = 128;

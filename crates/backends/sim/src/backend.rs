@@ -131,7 +131,7 @@ fn quic_template(
     QuicTemplate {
         seed,
         make,
-        transport: transport(links.quic_idle_timeout(), links.ack_delay),
+        transport: transport(links.quic_idle_timeout(), &links),
         links,
         epoch: Instant::now(),
         endpoint: null::endpoint_config(),

@@ -402,7 +402,7 @@ impl<K: Copy + Eq, M> ConnectionPool<K, M> {
     /// each, so they reach the same decision.
     fn keeps_existing(&self, now: Time, existing: &Up<K>, dialer: NodeId) -> bool {
         // Connections this far apart can't be simultaneous dials, so the dialer must have lost the old one.
-        let stale = now - existing.since > 2 * self.config.dial_timeout;
+        let stale = now - existing.since > self.config.dial_timeout + self.config.initial_rtt;
         !stale && existing.dialer < dialer
     }
 

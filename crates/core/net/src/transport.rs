@@ -26,12 +26,11 @@ const STREAMS: u32 = 1;
 
 /// Builds the transport configuration shared by all nodes in a process.
 ///
-/// Keep-alives are disabled, so the `idle` timeout must exceed the longest gap in the protocol's traffic. For
-/// `ack_delay`, see [`PoolConfig::ack_delay`].
+/// Keep-alives are disabled, so the `idle` timeout must exceed the longest gap in the protocol's traffic.
 ///
 /// # Panics
 /// If `idle` is longer than 2⁶² ms.
-pub fn transport(idle: Duration, ack_delay: Duration) -> Arc<TransportConfig> {
+pub fn transport(idle: Duration, links: &PoolConfig) -> Arc<TransportConfig> {
     let mut config = TransportConfig::default();
     config
         .max_concurrent_bidi_streams(VarInt::from_u32(0))
@@ -44,16 +43,17 @@ pub fn transport(idle: Duration, ack_delay: Duration) -> Arc<TransportConfig> {
         .min_mtu(MAX_PACKET_BYTES)
         .mtu_discovery_config(None)
         .keep_alive_interval(None)
+        .initial_rtt(links.initial_rtt)
         .allow_spin(false)
         .datagram_receive_buffer_size(Some(DATAGRAM_BUFFER_BYTES))
         .datagram_send_buffer_size(DATAGRAM_BUFFER_BYTES)
         // Send one UDP datagram per call so that our packet counts match the kernel's.
         .enable_segmentation_offload(false);
 
-    if ack_delay != PoolConfig::DEFAULT_ACK_DELAY {
+    if links.ack_delay != PoolConfig::DEFAULT_ACK_DELAY {
         // quinn can't configure its own ACK delay, so each side sets its peer's with `ACK_FREQUENCY`.
         let mut request = AckFrequencyConfig::default();
-        request.max_ack_delay(Some(ack_delay));
+        request.max_ack_delay(Some(links.ack_delay));
         config.ack_frequency_config(Some(request));
     }
 

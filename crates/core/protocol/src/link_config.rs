@@ -67,6 +67,10 @@ pub struct PoolConfig {
     /// value speeds up loss recovery at the cost of more ACK-only packets.
     #[default(Self::DEFAULT_ACK_DELAY)]
     pub ack_delay: Duration,
+    /// QUIC's estimate of the round trip before it has measured one (RFC 9002, section 6.2.2). The first packet of
+    /// a handshake is resent after three times as long, so `dial_timeout` should be well above that.
+    #[default(Duration::from_millis(333))]
+    pub initial_rtt: Duration,
 }
 
 impl PoolConfig {

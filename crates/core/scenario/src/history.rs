@@ -43,10 +43,14 @@ impl Scenario {
 impl Case {
     /// How many writes the nodes' log holds this long after the warm-up began, if they resend a log.
     pub fn logged_writes(&self, elapsed: Duration) -> Option<usize> {
-        let Some(History::Log(log)) = &self.subject().state.history else { return None };
-        let rate = Some(self.steady_rate()).filter(|rate| *rate > 0.0)?;
-        let burst_writes = rate * self.workload.burst_interval.as_secs_f64();
-        let capacity = log.capacity(self.writers().len(), rate, burst_writes);
+        let capacity = self.log_capacity(self.steady_rate())?;
         Some(capacity.min(self.writes_until(elapsed) as usize))
+    }
+
+    /// How many writes the nodes' log holds in the end at this positive rate, if they resend a log.
+    pub fn log_capacity(&self, writes_per_second: f64) -> Option<usize> {
+        let Some(History::Log(log)) = &self.subject().state.history else { return None };
+        let burst_writes = writes_per_second * self.workload.burst_interval.as_secs_f64();
+        (writes_per_second > 0.0).then(|| log.capacity(self.writers().len(), writes_per_second, burst_writes))
     }
 }

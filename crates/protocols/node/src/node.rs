@@ -129,9 +129,8 @@ impl Protocol for Node {
                 self.replication.replica.handle_flow_ack(cx, from, arrived_at_us);
             }
             Body::IHave(dots) | Body::ChangedVersions(dots) => self.replication.handle_ihave(cx, from, &dots),
-            Body::EndedGenerationsHash { hash } => {
-                self.replication.replica.handle_ended_generations_hash(cx, from, hash);
-            }
+            Body::GapSketch(symbols) => self.replication.replica.handle_gap_sketch(cx, from, symbols),
+            Body::GapRequest(items) => self.replication.replica.handle_gap_request(cx, from, items),
             Body::Inventory { is_reply, dots } => {
                 self.replication.replica.handle_inventory(cx, from, is_reply, dots);
             }

@@ -29,6 +29,7 @@ use self::{
     catch_up::CatchUp,
     cursor::Cursor,
     full_sync::FullSync,
+    gaps::GapChecks,
     local_writes::LocalWrites,
     missing::MissingWrites,
     outbox::Outbox,
@@ -96,8 +97,7 @@ pub(crate) struct Replica {
     pub(crate) missing: MissingWrites,
     pub(crate) catch_up: CatchUp,
     pub(crate) full_sync: FullSync,
-    /// Rate limit for comparing writes from past generations.
-    next_gap_check: Time,
+    gap_checks: GapChecks,
     /// Number of writes received, including duplicates.
     received: u64,
 }

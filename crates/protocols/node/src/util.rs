@@ -8,7 +8,7 @@ mod token_bucket;
 
 use rumormill_protocol::Time;
 
-pub(crate) use hash::{mix_bytes, mix2, writes_hash};
+pub(crate) use hash::{mix_bytes, mix2, write_hash, writes_hash};
 pub(crate) use member_map::MemberMap;
 pub(crate) use peer_map::PeerMap;
 pub(crate) use token_bucket::TokenBucket;

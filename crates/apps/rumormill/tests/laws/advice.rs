@@ -46,6 +46,11 @@ const ALARMS: &[(&str, &str, &str)] = &[
     ),
     ("protocol = 'memberlist'; cluster.age = '0s'", "drift", ""),
     (
+        "protocol = 'memberlist'; workload.writes_per_second = 0; stage = [{ duration = '1m', writes_per_second = 10 }]",
+        "drift",
+        "",
+    ),
+    (
         "protocol = 'cassandra'; cluster.boot = 'join'; workload.writes_per_second = 1; workload.write_bytes = 1000",
         "drift",
         "",

@@ -126,6 +126,52 @@ fn a_trace_of_uniform_writes_costs_as_much_as_their_rate() {
     });
 }
 
+/// One node holds `cluster.keys_per_node` keys that never change, and creates and deletes others.
+#[test]
+fn keys_that_nobody_touches_do_not_change_the_cost_of_deltas() {
+    const DELETES_PER_SECOND: f64 = 40.0;
+    const OPEN_LEASES: usize = 100;
+    const COMPACTION_CYCLES: usize = 3;
+
+    let fixed = "cluster.nodes = 5; node.sync = 'delta'; phases.warm_up = '5s'; phases.crash_round = false";
+    let menu = [
+        ("cluster.keys_per_node", 1.0, "500, 2000"),
+        ("workload.write_bytes", 1.0, "32, 128, 1000"),
+        ("workload.values", 1.0, ANY),
+    ];
+
+    check("untouched-keys", 3, scenarios(fixed, &[NETWORK, &menu]), |scenario| {
+        let untouched = scenario.number("cluster.keys_per_node").expect("a count") as usize;
+        let bytes = scenario.number("workload.write_bytes").expect("a size") as usize;
+        let mut scenario = scenario.clone();
+        scenario.0.retain(|key, _| key != "cluster.keys_per_node" && key != "workload.write_bytes");
+
+        let bandwidth = |untouched: usize, deletes: usize| -> Result<f64, TestCaseError> {
+            let lease = |number: usize| format!("lease{number}");
+            let keys = (0..untouched).map(|number| format!("k{number}")).chain((0..OPEN_LEASES).map(lease));
+            let mut rows = Vec::from_iter(keys.map(|key| json!({"node": 0, "key": key, "bytes": bytes})));
+            for number in 0..deletes {
+                let time = number as f64 / DELETES_PER_SECOND;
+                rows.push(
+                    json!({"time": time, "node": 0, "key": lease(OPEN_LEASES + number), "bytes": bytes}),
+                );
+                rows.push(json!({"time": time, "node": 0, "key": lease(number), "event": "delete"}));
+            }
+
+            let row = replay(&scenario, &json_lines(&rows))?.row();
+            prop_assert!(!warnings(&row).contains("dead-data"));
+            Ok(metric(&row, "bandwidth-mean").expect("traffic"))
+        };
+
+        // The extra deletes give the last marker time to spread.
+        let deletes = COMPACTION_CYCLES * (untouched + OPEN_LEASES) + 300;
+        let without = bandwidth(0, deletes)?;
+        let with = bandwidth(untouched, deletes)?;
+        prop_assert!((with / without - 1.0).abs() < 0.25, "{with} B/s instead of {without} B/s");
+        Ok(())
+    });
+}
+
 #[test]
 fn a_result_without_a_warning_pays_for_its_writes() {
     let fixed = "cluster.nodes = 12; cluster.value_bytes = 2000; workload.values = 'random'

@@ -1,4 +1,4 @@
-//! The broadcast tree stays fast in a troubled cluster, and dead data doesn't inflate a ratio.
+//! The node stays fast in a troubled cluster, and dead data doesn't inflate a ratio.
 
 use std::fs;
 
@@ -10,7 +10,8 @@ use crate::support::{codes, command, normalized_stdout, summary};
 fn measure(arguments: &str, scenario: &str) -> Value {
     let dir = tempfile::tempdir().expect("a temporary directory");
     fs::write(dir.path().join("case.toml"), scenario).expect("writable");
-    let line = format!("{arguments} case.toml --on sim --fidelity message --quiet --out out");
+    let fidelity = if scenario.contains("fidelity") { "" } else { "--fidelity message" };
+    let line = format!("{arguments} case.toml --on sim {fidelity} --quiet --out out");
     normalized_stdout(&mut command(dir.path(), &line), 0);
     summary(&dir.path().join("out"))
 }
@@ -54,6 +55,37 @@ fn the_tree_is_not_rebuilt_during_a_burst() {
         format!("cluster.nodes = 35\nphases.measure = '130s'\nwrite = [{}]", String::from_iter(writes));
     let duplicates = metric("delta-tree", &bursts, "duplicates");
     assert!(duplicates < 0.05, "{duplicates}");
+}
+
+/// The cluster needs 2 kbit/s, but a node's first handshakes fill its link for three seconds.
+#[test]
+fn an_idle_cluster_starts_on_slow_links() {
+    for fidelity in ["message", "quic"] {
+        let slow = format!(
+            "fidelity = '{fidelity}'\ncluster.nodes = 20\nnetwork.rate = '48kbit'\nworkload.writes_per_second = 0
+            phases = {{ measure = '2m', crash_round = false }}"
+        );
+        let metrics = &measure("run --repetitions 3", &slow)["rows"][0]["metrics"];
+        assert_eq!(metrics["false-positives"], 0.0, "{fidelity}");
+        assert!(
+            metrics["bandwidth-mean"].as_f64() < Some(400.0),
+            "{fidelity}: {}",
+            metrics["bandwidth-mean"]
+        );
+    }
+}
+
+/// Settled nodes choose their neighbors at most every five seconds. A seed accepts 256 connections at a time.
+#[test]
+fn a_forming_cluster_does_not_wait_as_long_as_a_settled_one() {
+    for nodes in [17, 100, 300] {
+        let scenario = format!(
+            "cluster = {{ nodes = {nodes}, boot = 'join', seeds = 1, keys_per_node = 1 }}
+            workload.writes_per_second = 0\nphases = {{ measure = '1s', crash_round = false }}"
+        );
+        let seconds = metric("delta", &scenario, "boot");
+        assert!(seconds < 3.0, "{nodes} nodes: {seconds}");
+    }
 }
 
 #[test]

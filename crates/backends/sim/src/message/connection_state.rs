@@ -23,8 +23,6 @@ const MAX_OUT_OF_ORDER: usize = MAX_PACKETS_IN_FLIGHT;
 pub(crate) struct ConnectionState<M> {
     pub(super) peer: NodeId,
     pub(super) stage: HandshakeState,
-    /// When the client retransmits its first flight if the server hasn't responded.
-    pub(super) initial_retry_at: Time,
     /// Start of the idle timer: the last packet received, or the first one sent after it (RFC 9000,
     /// section 10.1).
     pub(super) idle_since: Time,
@@ -102,7 +100,6 @@ impl<M> ConnectionState<M> {
         Self {
             peer,
             stage,
-            initial_retry_at: now + cost::INITIAL_TIMEOUT,
             idle_since: now,
             sent_since: false,
             confirms_handshake: false,

@@ -16,8 +16,9 @@ const LONG_BYTES: usize = 4_096;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum HandshakeState {
-    /// The client is waiting for the server. The connection policy enforces the timeout.
-    Dialing,
+    /// The client is waiting for the server, and retransmits its first flight at this time. The connection policy
+    /// enforces the timeout.
+    Dialing(Time),
     /// The server is waiting for the client to finish the handshake by this deadline.
     Accepted(Time),
     /// Established.
@@ -128,9 +129,12 @@ impl MessageNode {
         self.dials += 1;
         self.traffic_counters.dials += 1;
         let connection_id = ConnectionId::new(self.me, self.generation, self.dials);
-        self.connections.insert(connection_id, ConnectionState::new(peer, HandshakeState::Dialing, now));
+        let retry_at = now + cost::initial_timeout(&self.model.links);
+        self.connections
+            .insert(connection_id, ConnectionState::new(peer, HandshakeState::Dialing(retry_at), now));
+        self.wake_by(retry_at);
         self.links.dialing(peer, connection_id);
-        self.queue_control(now, peer, connection_id, ControlPacket::Initial);
+        self.queue_control(peer, connection_id, ControlPacket::Initial);
     }
 
     pub(super) fn accept(&mut self, now: Time, from: NodeId, connection_id: ConnectionId) {
@@ -152,20 +156,20 @@ impl MessageNode {
             }
         };
 
-        self.queue_control(now, from, connection_id, control);
+        self.queue_control(from, connection_id, control);
     }
 
     /// Handles the server's handshake flight. Returns `false` if it is a duplicate.
     pub(super) fn handle_server_handshake(&mut self, now: Time, connection_id: ConnectionId) -> bool {
         let Some(conn) = self.connections.get_mut(&connection_id) else { return false };
         conn.record_activity(now);
-        if conn.stage != HandshakeState::Dialing {
+        if !matches!(conn.stage, HandshakeState::Dialing(_)) {
             return false;
         }
 
         conn.stage = HandshakeState::Up;
         let peer = conn.peer;
-        self.queue_control(now, peer, connection_id, ControlPacket::ClientHandshake);
+        self.queue_control(peer, connection_id, ControlPacket::ClientHandshake);
         self.links.connected(now, peer, connection_id, self.me);
         true
     }
@@ -173,7 +177,7 @@ impl MessageNode {
     /// Completes the server's handshake when data arrives. Returns whether the connection is established.
     pub(super) fn establish(&mut self, now: Time, from: NodeId, connection_id: ConnectionId) -> bool {
         let Some(conn) = self.connections.get_mut(&connection_id) else {
-            self.queue_control(now, from, connection_id, ControlPacket::StatelessReset);
+            self.queue_control(from, connection_id, ControlPacket::StatelessReset);
             return false;
         };
 
@@ -181,7 +185,7 @@ impl MessageNode {
         match conn.stage {
             HandshakeState::Up => return true,
             // The data overtook the server's handshake flight.
-            HandshakeState::Dialing => return false,
+            HandshakeState::Dialing(_) => return false,
             HandshakeState::Accepted(_) => conn.stage = HandshakeState::Up,
         }
 
@@ -203,7 +207,7 @@ impl MessageNode {
         let Some(conn) = self.forget(now, connection_id) else { return };
         match conn.stage {
             HandshakeState::Up => self.links.disconnected(now, conn.peer, connection_id),
-            HandshakeState::Dialing => {
+            HandshakeState::Dialing(_) => {
                 self.traffic_counters.handshakes_failed += 1;
                 self.links.dial_failed(now, conn.peer);
             }
@@ -220,7 +224,7 @@ impl MessageNode {
         if reason == CloseReason::Overflow {
             self.traffic_counters.slow_peer_disconnects += 1;
         }
-        self.queue_control(now, conn.peer, connection_id, ControlPacket::Close);
+        self.queue_control(conn.peer, connection_id, ControlPacket::Close);
     }
 
     /// Closes an established connection after a fatal error and notifies the connection policy.
@@ -231,14 +235,11 @@ impl MessageNode {
         }
     }
 
-    fn queue_control(&mut self, now: Time, to: NodeId, connection_id: ConnectionId, control: ControlPacket) {
-        match control {
-            // The packet went to the previous generation's address, so nothing is there to send a reset.
-            ControlPacket::StatelessReset if self.has_changed_port => return,
-            ControlPacket::Initial => self.wake_by(now + cost::INITIAL_TIMEOUT),
-            _ => {}
+    fn queue_control(&mut self, to: NodeId, connection_id: ConnectionId, control: ControlPacket) {
+        // The packet went to the previous generation's address, so nothing is there to send a reset.
+        if !(control == ControlPacket::StatelessReset && self.has_changed_port) {
+            self.pending_control.push((to, connection_id, control));
         }
-        self.pending_control.push((to, connection_id, control));
     }
 
     fn forget(&mut self, now: Time, connection_id: ConnectionId) -> Option<ConnectionState<BoxedMessage>> {

@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use rumormill_net::{MAX_PACKET_BYTES, Path};
-use rumormill_protocol::varint_len;
+use rumormill_protocol::{PoolConfig, varint_len};
 
 use crate::simulated::FlightSize;
 
@@ -39,9 +39,10 @@ pub(super) const CLIENT_HANDSHAKE_FIRST_PACKET_BYTES: usize = 1_200;
 pub(super) const HANDSHAKE_DONE: FlightSize = FlightSize { packets: 1, bytes: 34 };
 pub(super) const CONNECTION_REFUSED: FlightSize = FlightSize { packets: 1, bytes: 49 };
 
-/// Time until the client retransmits its first flight: three times QUIC's initial round trip of 333 ms
-/// (RFC 9002, section 6.2.2).
-pub(super) const INITIAL_TIMEOUT: Duration = Duration::from_millis(999);
+/// Time until the client retransmits its first flight (RFC 9002, section 6.2.2).
+pub(super) fn initial_timeout(links: &PoolConfig) -> Duration {
+    3 * links.initial_rtt
+}
 
 /// Space for frames in a packet.
 pub(super) const FRAME_CAPACITY_BYTES: usize = MAX_PACKET_BYTES as usize - PACKET_OVERHEAD_BYTES;

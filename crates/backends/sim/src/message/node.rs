@@ -344,17 +344,15 @@ impl MessageNode {
         let Some(conn) = self.connections.get_mut(&connection_id) else { return };
         let peer = conn.peer;
         match conn.stage {
-            HandshakeState::Dialing => {
-                if conn.initial_retry_at <= now {
-                    conn.initial_retry_at = now + 2 * cost::INITIAL_TIMEOUT;
-                    // A probe timeout sends two packets (RFC 9002, section 6.2.4).
-                    self.pending_control.extend([(peer, connection_id, ControlPacket::Initial); 2]);
-                }
-                let next = conn.initial_retry_at;
+            HandshakeState::Dialing(retry_at) if retry_at <= now => {
+                let next = now + 2 * cost::initial_timeout(&self.model.links);
+                conn.stage = HandshakeState::Dialing(next);
+                // A probe timeout sends two packets (RFC 9002, section 6.2.4).
+                self.pending_control.extend([(peer, connection_id, ControlPacket::Initial); 2]);
                 self.wake_by(next);
             }
             HandshakeState::Accepted(deadline) if deadline <= now => self.connection_lost(now, connection_id),
-            HandshakeState::Accepted(deadline) => self.wake_by(deadline),
+            HandshakeState::Dialing(at) | HandshakeState::Accepted(at) => self.wake_by(at),
             HandshakeState::Up => {
                 let idle_at = conn.idle_since + self.model.idle_timeout;
                 if idle_at <= now {

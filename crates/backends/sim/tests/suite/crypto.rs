@@ -36,7 +36,7 @@ fn cluster(crypto: Crypto, seed: u64, shards: usize, loss: f64) -> Box<dyn Clust
         seed,
         make: make_nodes::<Node>(Arc::default()),
         links: PoolConfig::default(),
-        transport: transport(Duration::from_secs(30), PoolConfig::DEFAULT_ACK_DELAY),
+        transport: transport(Duration::from_secs(30), &PoolConfig::default()),
         epoch: Instant::now(),
         endpoint: match crypto {
             Crypto::Null => null::endpoint_config(),

@@ -62,7 +62,7 @@ impl Plan {
         let config = Arc::new(Config { shared_cache, ..self.node.clone() });
         let links = PoolConfig::default();
         let idle_timeout = Duration::from_secs(30);
-        let ack_delay = links.ack_delay;
+        let transport = transport(idle_timeout, &links);
         let address_book = (0..nodes as u32).map(|number| address(network.ip, NodeId(number))).collect();
         let make = make_nodes::<Node>(config);
         let threads = Threads::Exactly(shards);
@@ -76,7 +76,7 @@ impl Plan {
                     seed,
                     make,
                     links,
-                    transport: transport(idle_timeout, ack_delay),
+                    transport,
                     epoch: Instant::now(),
                     endpoint: null::endpoint_config(),
                     credentials: Box::new(null::credentials),

@@ -108,7 +108,7 @@ impl World {
             seed,
             make: make_nodes::<Scripted>(configs),
             links: links.clone(),
-            transport: transport(IDLE, PoolConfig::DEFAULT_ACK_DELAY),
+            transport: transport(IDLE, &PoolConfig::default()),
             epoch: Instant::now(),
             endpoint: crypto.endpoint,
             credentials: crypto.credentials,

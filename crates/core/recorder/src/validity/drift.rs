@@ -2,8 +2,6 @@
 //!
 //! The summary looks for drift in the bandwidth itself. These rules know the cause, and also work with faults.
 
-use std::time::Duration;
-
 use rumormill_protocol::{MessageCategory, NodeId, subject::History};
 use rumormill_results::{
     Problem, Run, Severity::Warning, code, mean, metric, problem_if, try_warm_up, units::bytes,
@@ -84,28 +82,37 @@ pub(super) fn resent_state(Facts { run, end, .. }: &Facts<'_>) -> Option<Problem
 pub(super) fn filling_history(Facts { run, end, .. }: &Facts<'_>) -> Option<Problem> {
     let case = end.case;
     let phases = &case.phases;
-    let rate = Some(case.steady_rate()).filter(|rate| *rate > 0.0)?;
+    let starts_idle = case.steady_rate() == 0.0;
+    let rate = if starts_idle { case.stages.last()?.writes_per_second } else { case.steady_rate() };
+    if rate == 0.0 {
+        return None;
+    }
 
     // An age is a condition of the result, but a cluster without one is compared with its steady state.
-    let now = phases.warm_up + phases.measure / 2;
-    let has_age = case.past_write_count() > 0.0;
-    let later = if has_age { phases.warm_up + phases.measure * LONGER_RUN / 2 } else { Duration::MAX };
+    let writes_now = match starts_idle {
+        true => case.random_write_count() / 2.0,
+        false => case.writes_until(phases.warm_up + phases.measure / 2),
+    };
+    let writes_later = match case.past_write_count() > 0.0 {
+        true => case.writes_until(phases.warm_up + phases.measure * LONGER_RUN / 2),
+        false => f64::INFINITY,
+    };
 
     let (growth, share, needed_writes) = match case.subject().state.history.as_ref()? {
         History::Versions => return None,
         History::Log(_) => {
-            let growth = case.logged_writes(later)? as f64 / case.logged_writes(now)?.max(1) as f64;
-            (growth, share(run, "members"), case.logged_writes(Duration::MAX)? as f64)
+            let capacity = case.log_capacity(rate)? as f64;
+            (capacity.min(writes_later) / capacity.min(writes_now).max(1.0), share(run, "members"), capacity)
         }
         History::LastValues => {
             let keys = (case.writers().len() * (case.cluster.keys_per_node + case.workload.hot_keys)) as f64;
-            let written = |elapsed| 1.0 - (-case.writes_until(elapsed) / keys).exp();
+            let written = |writes: f64| 1.0 - (-writes / keys).exp();
             let own_bytes =
                 end.traffic.after.snapshot.nodes.iter().filter_map(|node| Some(node.own_bytes? as f64));
             let resent_bytes =
                 mean(&Vec::from_iter(own_bytes)).0 * end.traffic.messages(MessageCategory::Delta) as f64;
             (
-                written(later) / written(now),
+                written(writes_later) / written(writes_now),
                 resent_bytes / run.metrics.or_zero(metric::BANDWIDTH_TOTAL),
                 WRITES_PER_KEY * keys,
             )
@@ -115,6 +122,7 @@ pub(super) fn filling_history(Facts { run, end, .. }: &Facts<'_>) -> Option<Prob
     let seconds = (needed_writes / rate).ceil();
     let remedy = match case.traced_workload() {
         Some(_) => format!("Start {seconds}s into the trace with --from."),
+        None if starts_idle => format!("Try --set workload.writes_per_second={rate}."),
         None if case.cluster.boot == Boot::Warm => format!("Try --set cluster.age={seconds}s."),
         None => try_warm_up(seconds),
     };

@@ -71,7 +71,7 @@ impl Node {
     /// Decides whether to send our member table to a peer whose table differs, and records the decision.
     ///
     /// A joining or reconnecting peer always gets it, because we can't know what it missed. For other peers,
-    /// most mismatches are just updates in flight, unless a small cluster is still forming.
+    /// most mismatches are just updates in flight, unless the cluster is still forming.
     pub(super) fn decide_table_transfer(&mut self, peer: NodeId, joins: bool) -> bool {
         let was_apart = self.cx.members.status(peer) != Status::Alive;
         let sends =

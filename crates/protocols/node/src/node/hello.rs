@@ -4,7 +4,7 @@
 
 use std::{iter::repeat, time::Duration};
 
-use rand::seq::IndexedRandom;
+use rand::seq::{IndexedRandom, SliceRandom};
 use rumormill_protocol::{Channel, Contact, MessageCategory, NodeId, Output, Status};
 
 use crate::{
@@ -155,8 +155,8 @@ impl Node {
 
     /// Starts joining the cluster.
     ///
-    /// A new node tries one random seed first, to spread the load. A restarted node dials them all, because
-    /// some may have restarted with it and lost their state.
+    /// A new node tries one random seed first, to spread the load. A restarted node dials them all, in
+    /// random order, because some may have restarted with it and lost their state.
     pub(super) fn join(&mut self, seeds: &[Contact]) {
         self.begin(NodeLifecycle::Joining);
 
@@ -169,6 +169,7 @@ impl Node {
         }
 
         if cx.start.generation > 0 {
+            self.seeds.shuffle(&mut cx.random[Subsystem::Membership]);
             self.dial_seeds();
         } else if let Some(&first) = self.seeds.choose(&mut cx.random[Subsystem::Membership]) {
             cx.output(Output::Pin(first));
@@ -209,6 +210,7 @@ impl Node {
         }
         self.seeds_due = Some(self.cx.now + SEED_GRACE);
         if self.cx.has_neighbors() {
+            self.cx.neighbors.expect_joins();
             self.cx.neighbors.recompute_soon(self.cx.now);
         }
     }

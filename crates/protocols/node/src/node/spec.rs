@@ -15,6 +15,11 @@ use crate::{
 /// write queued behind a lost packet.
 const ACK_DELAY: Duration = Duration::from_millis(2);
 
+/// Neighbors connect all at once, and on a slow link their handshakes queue for seconds. Resending or redialing in
+/// that time only lengthens the queue. Uniform peers keep the shorter defaults, because their probes wait for dials.
+const INITIAL_RTT: Duration = Duration::from_secs(1);
+const DIAL_TIMEOUT: Duration = Duration::from_secs(8);
+
 /// Packets per node for each probe.
 const PACKETS_PER_PROBE: f64 = 3.1;
 
@@ -74,6 +79,8 @@ impl NodeSettings {
             // Neighbors are probed round-robin, so a connection can be idle for a full cycle.
             Peers::Sticky => PoolConfig {
                 ack_delay: ACK_DELAY,
+                initial_rtt: INITIAL_RTT,
+                dial_timeout: DIAL_TIMEOUT,
                 ..PoolConfig::with_idle_gap(self.neighbors as u32 * PERIODS_PER_PROBE * self.protocol_period)
             },
             Peers::Uniform => PoolConfig::for_random_peers(nodes),

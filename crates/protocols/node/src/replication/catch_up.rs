@@ -191,7 +191,7 @@ impl Replication {
         let has_filled_gap = self.apply(cx, from, entries);
         self.replica.record_exchanged(cx, from, entries);
         if has_filled_gap {
-            self.replica.send_ended_generations_hash(cx, from);
+            self.replica.start_gap_check(cx, from);
         }
 
         self.replica.catch_up.last = self.replica.log.end();

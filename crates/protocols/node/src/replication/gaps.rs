@@ -5,24 +5,42 @@
 //! the same version. A restarted node that writes before it has recovered has such gaps in its own log.
 //!
 //! Nodes therefore compare the writes of ended generations, made before the writer failed, left or restarted.
-//! One node sends their hash. On a mismatch, both exchange inventories and then the writes that are missing.
+//! A restarted writer keeps overwriting those, so two nodes rarely have exactly the same, and the cost of a
+//! comparison has to follow their difference. One node sends a *sketch*: a few [coded symbols](crate::riblt). If
+//! the other can't decode the difference, it replies with a longer sketch. Once that would cost more than a list
+//! of all the writes, they exchange such *inventories* instead.
 
 use std::time::Duration;
 
-use rumormill_protocol::{Channel, Dot, Entry, MessageCategory, NodeId};
+use rumormill_protocol::{Channel, Dot, Entry, MessageCategory, NodeId, Time};
 
 use super::{Reconciliation, Replica, batches::approximate_bytes};
 use crate::{
     node::Context,
+    riblt::{self, CodedSymbol},
     util::{
         limits::{CHUNK_BYTES, COUNTER_BITS, MAX_DIGEST_ENTRIES},
-        writes_hash,
+        write_hash,
     },
-    wire::Body,
+    wire::{Body, Reconcile},
 };
 
 /// Minimum interval between comparisons that we initiate, unless the last one filled a gap.
 const COMPARE_INTERVAL: Duration = Duration::from_secs(5);
+
+/// How many times as long the reply to an undecodable sketch is.
+const SKETCH_GROWTH: usize = 4;
+
+/// A coded symbol is about as long as this many writes in both inventories.
+const WRITES_PER_SYMBOL: usize = 2;
+
+/// When we start the next comparison, and with how long a sketch.
+#[derive(Debug, Default)]
+pub(super) struct GapChecks {
+    next_at: Time,
+    /// The number of writes in the last difference that we decoded.
+    difference: usize,
+}
 
 impl Replica {
     /// Starts a comparison if one is due. The peer's member table must match ours.
@@ -34,23 +52,78 @@ impl Replica {
             // Every exchange fills all gaps.
             Reconciliation::FullState => false,
         };
-        if may_have_gaps && cx.now >= self.next_gap_check {
-            self.next_gap_check = cx.now + COMPARE_INTERVAL;
-            self.send_ended_generations_hash(cx, peer);
+        if may_have_gaps && cx.now >= self.gap_checks.next_at {
+            self.gap_checks.next_at = cx.now + COMPARE_INTERVAL;
+            self.start_gap_check(cx, peer);
         }
     }
 
-    pub(super) fn send_ended_generations_hash(&self, cx: &mut Context, to: NodeId) {
+    pub(super) fn start_gap_check(&self, cx: &mut Context, to: NodeId) {
         // If we have no writes from ended generations, peers that do will start the comparison.
-        let hash = self.ended_generations_hash(cx);
-        if hash != 0 {
-            cx.send(to, Channel::Stream, MessageCategory::Digest, Body::EndedGenerationsHash { hash });
+        let items: Vec<u64> = self.ended_writes(cx).map(write_hash).collect();
+        if !items.is_empty() {
+            // Small differences take up to two symbols per write.
+            let length = (2 * self.gap_checks.difference + 1).min(Reconcile::MAX_ITEMS);
+            cx.send(
+                to,
+                Channel::Stream,
+                MessageCategory::Digest,
+                Body::GapSketch(riblt::encode(items, length)),
+            );
         }
     }
 
-    pub(crate) fn handle_ended_generations_hash(&self, cx: &mut Context, from: NodeId, theirs: u64) {
-        if theirs != self.ended_generations_hash(cx) {
+    /// Sends the writes that only we have and requests those that only the peer has, if its sketch reveals them.
+    pub(crate) fn handle_gap_sketch(
+        &mut self,
+        cx: &mut Context,
+        from: NodeId,
+        mut symbols: Vec<CodedSymbol>,
+    ) {
+        let items: Vec<u64> = self.ended_writes(cx).map(write_hash).collect();
+        let length = symbols.len();
+        let longer = (SKETCH_GROWTH * length).min(items.len() / WRITES_PER_SYMBOL).min(Reconcile::MAX_ITEMS);
+        riblt::toggle(&mut symbols, items.iter().copied());
+
+        if let Some(mut difference) = riblt::decode(symbols) {
+            self.gap_checks.difference = difference.len();
+            difference.sort_unstable();
+            let mine: Vec<u64> =
+                items.into_iter().filter(|item| difference.binary_search(item).is_ok()).collect();
+            difference.retain(|item| !mine.contains(item));
+
+            self.handle_gap_request(cx, from, mine);
+            if !difference.is_empty() {
+                cx.send(from, Channel::Stream, MessageCategory::Digest, Body::GapRequest(difference));
+            }
+        } else if longer > length {
+            cx.send(
+                from,
+                Channel::Stream,
+                MessageCategory::Digest,
+                Body::GapSketch(riblt::encode(items, longer)),
+            );
+        } else {
             self.send_inventory(cx, from, self.writers_with_ended_generations(cx), false);
+        }
+    }
+
+    /// Sends the writes of ended generations that have these hashes.
+    pub(crate) fn handle_gap_request(&mut self, cx: &mut Context, from: NodeId, mut items: Vec<u64>) {
+        if items.is_empty() {
+            return;
+        }
+
+        items.sort_unstable();
+        let is_wanted = |entry: &&Entry| items.binary_search(&write_hash(entry)).is_ok();
+        let entries: Vec<Entry> = self.ended_writes(cx).filter(is_wanted).cloned().collect();
+        if entries.iter().map(approximate_bytes).sum::<usize>() <= CHUNK_BYTES {
+            self.send_ended_writes(cx, from, entries);
+        } else {
+            // Only the peer's versions tell us which of the writes have to go first.
+            let mut writers: Vec<NodeId> = entries.iter().map(|entry| entry.dot.writer).collect();
+            writers.dedup();
+            self.send_inventory(cx, from, writers, false);
         }
     }
 
@@ -76,20 +149,21 @@ impl Replica {
             entries.push(entry.clone());
         }
 
-        if !entries.is_empty() && !self.is_sending_to(from) {
-            entries.sort_unstable_by_key(|entry| entry.dot);
-            self.send_and_charge_window(
-                cx,
-                from,
-                MessageCategory::Delta,
-                Body::Delta { complete: false, entries },
-                bytes,
-            );
-        }
-
+        self.send_ended_writes(cx, from, entries);
         if !is_reply {
             self.send_inventory(cx, from, by_writer.map(|held| held[0].writer).collect(), true);
         }
+    }
+
+    fn send_ended_writes(&mut self, cx: &mut Context, to: NodeId, mut entries: Vec<Entry>) {
+        if entries.is_empty() || self.is_sending_to(to) {
+            return;
+        }
+
+        entries.sort_unstable_by_key(|entry| entry.dot);
+        let bytes = entries.iter().map(approximate_bytes).sum();
+        let body = Body::Delta { complete: false, entries };
+        self.send_and_charge_window(cx, to, MessageCategory::Delta, body, bytes);
     }
 
     /// Stores those of one writer's sorted `entries` that fill gaps, and returns whether there were any. They
@@ -107,7 +181,7 @@ impl Replica {
         let added = self.store.fill_gaps(last.dot.writer, entries);
         for &dot in &added {
             self.report_applied(cx, dot);
-            self.next_gap_check = cx.now;
+            self.gap_checks.next_at = cx.now;
         }
         !added.is_empty()
     }
@@ -146,9 +220,10 @@ impl Replica {
         }
     }
 
-    fn ended_generations_hash(&self, cx: &Context) -> u64 {
-        let logs = self.writers_with_ended_generations(cx).into_iter().map(|writer| self.store.log(writer));
-        logs.map(|log| writes_hash(ended_generation_writes(cx, log))).fold(0, u64::wrapping_add)
+    /// Returns all writes of ended generations, sorted by dot.
+    fn ended_writes(&self, cx: &Context) -> impl Iterator<Item = &Entry> {
+        let writers = self.writers_with_ended_generations(cx);
+        writers.into_iter().flat_map(|writer| ended_generation_writes(cx, self.store.log(writer)))
     }
 
     /// Returns the writers that may have writes from ended generations, sorted. Includes writers of shared

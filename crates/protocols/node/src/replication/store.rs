@@ -31,7 +31,7 @@ use crate::{
 
 pub(crate) use self::{
     boot::WarmBootState,
-    compaction::{MAX_LISTED_KEYS, Scope},
+    compaction::{MAX_LISTED_KEYS, MAX_MARKER_BYTES, Scope, is_marker_key},
     journal::are_equal,
     key_index::{ItemPrefix, KeyIndex},
     page_estimate::PageEstimate,
@@ -385,8 +385,7 @@ impl NodeStore {
         if is_multi_writer(key) {
             return self.current_siblings(key).iter().any(|dot| self.entry(*dot).is_some_and(has_value));
         }
-        // Short-lived keys are near the end.
-        self.state.view(writer).iter().rev().any(has_value)
+        self.state.latest(writer, key).is_some_and(has_value)
     }
 
     /// Returns the nonempty logs, sorted by writer.

@@ -17,10 +17,11 @@ use crate::{
     util::mix_bytes,
 };
 
-/// A writer compacts its log once that would drop more tombstones than this.
+/// A writer waits until a compaction would drop more tombstones than this, and more than the marker lists keys.
+/// Each delete then pays for one hash at most, however many keys there are.
 const MAX_COLLECTABLE: usize = 64;
 
-/// Beyond this many tombstones for earlier generations, a writer compacts those generations too. That drops any
+/// With more tombstones for earlier generations than this, a writer may compact those generations too. That drops any
 /// of their writes that it hasn't recovered, so it waits while a member is unreachable.
 const MAX_KEPT: usize = 4096;
 
@@ -69,16 +70,18 @@ impl Replication {
         let tombstones = store.state().view(me).iter().filter(|entry| is_tombstone(entry));
         let (collectable, kept): (Vec<_>, Vec<_>) = tombstones.partition(|entry| is_collectable(entry));
 
-        // A node that hasn't found its cluster has recovered nothing. Otherwise, a marker has to outweigh its
-        // list of the kept tombstones.
-        let is_lost = floor > 0 && !has_found_cluster(store, cx);
-        let limit = if is_lost { MAX_KEPT } else { kept.len() / 2 };
+        let live = store.key_count(me) - collectable.len() - kept.len();
         let free_keys = MAX_KEYS.saturating_sub(store.key_count(me));
-        let is_due = collectable.len() > limit.min(free_keys).max(MAX_COLLECTABLE);
         *unchecked_deletes = MAX_COLLECTABLE.checked_sub(collectable.len()).unwrap_or(MAX_COLLECTABLE);
 
-        let can_list_all = store.key_count(me) - collectable.len() - kept.len() <= MAX_LISTED_KEYS;
-        let has_kept_enough = kept.len() > MAX_KEPT && !is_lost && cx.reconnect.is_empty() && can_list_all;
+        // A node that hasn't found its cluster has recovered nothing.
+        let is_lost = floor > 0 && !has_found_cluster(store, cx);
+        let limit = (live + kept.len()).max(if is_lost { MAX_KEPT } else { 0 });
+        let is_due = collectable.len() > limit.min(free_keys).max(MAX_COLLECTABLE);
+
+        let outweighs_marker = collectable.len() + kept.len() > live && live <= MAX_LISTED_KEYS;
+        let has_kept_enough =
+            kept.len() > MAX_KEPT && !is_lost && cx.reconnect.is_empty() && outweighs_marker;
         if is_due && floor == 0 || has_kept_enough {
             self.compact_all_generations(cx, 0);
         } else if is_due {

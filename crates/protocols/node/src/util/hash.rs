@@ -12,9 +12,12 @@ pub(crate) fn mix_bytes(bytes: &[u8]) -> u64 {
     bytes.iter().fold(bytes.len() as u64, |hash, byte| mix2(hash, u64::from(*byte)))
 }
 
-/// Returns the writes' contribution to the state hash. Hashing dots is enough, as they identify the contents.
+/// Identifies a write. Hashing its dot is enough, as that identifies the contents.
+pub(crate) fn write_hash(write: &Entry) -> u64 {
+    mix2(u64::from(write.dot.writer.0) | (1 << 40), write.dot.counter)
+}
+
+/// Returns the writes' contribution to the state hash.
 pub(crate) fn writes_hash(writes: &[Entry]) -> u64 {
-    let hashes =
-        writes.iter().map(|write| mix2(u64::from(write.dot.writer.0) | (1 << 40), write.dot.counter));
-    hashes.fold(0, u64::wrapping_add)
+    writes.iter().map(write_hash).fold(0, u64::wrapping_add)
 }

@@ -145,7 +145,8 @@ mod kind {
     pub(super) const SPARSE_WRITES: u8 = 22;
     pub(super) const FLOW_ACK_REQUEST: u8 = 23;
     pub(super) const FLOW_ACK: u8 = 24;
-    pub(super) const ENDED_GENERATIONS_HASH: u8 = 25;
+    pub(super) const GAP_SKETCH: u8 = 25;
+    pub(super) const GAP_REQUEST: u8 = 10;
     pub(super) const INVENTORY: u8 = 26;
     pub(super) const SYNC_REQUEST: u8 = 27;
     pub(super) const CHANGED_VERSIONS: u8 = 28;
@@ -179,7 +180,8 @@ const fn kind_of(body: &Body) -> u8 {
         Body::SparseWrites { .. } => kind::SPARSE_WRITES,
         Body::FlowAckRequest => kind::FLOW_ACK_REQUEST,
         Body::FlowAck { .. } => kind::FLOW_ACK,
-        Body::EndedGenerationsHash { .. } => kind::ENDED_GENERATIONS_HASH,
+        Body::GapSketch(_) => kind::GAP_SKETCH,
+        Body::GapRequest(_) => kind::GAP_REQUEST,
         Body::Inventory { .. } => kind::INVENTORY,
         Body::SyncRequest => kind::SYNC_REQUEST,
         Body::ChangedVersions(_) => kind::CHANGED_VERSIONS,
@@ -288,7 +290,8 @@ mod tests {
                 offers_child_slot: true,
             }),
             Body::MemberIndex { member_set_hash: u64::MAX, indexed_count: u32::MAX, is_reply: true },
-            Body::EndedGenerationsHash { hash: u64::MAX },
+            Body::GapSketch(crate::riblt::encode([1, u64::MAX], 3)),
+            Body::GapRequest(vec![1, u64::MAX]),
             Body::Inventory {
                 is_reply: true,
                 dots: vec![entry(1, 0, b"").dot, entry(700, 1 << 40, b"").dot],

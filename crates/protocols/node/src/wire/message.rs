@@ -10,6 +10,7 @@ use crate::{
     membership::MemberState,
     quorum::{ElectionMessage, Proposal},
     replication::store::{StatePage, VersionList},
+    riblt::CodedSymbol,
     util::limits::MAX_MEMBERS,
 };
 
@@ -120,11 +121,11 @@ pub enum Body {
     },
     /// Announces writes by their sorted dots (Plumtree's IHAVE). The receiver requests those it is missing.
     IHave(Vec<Dot>),
-    /// Starts a comparison of the writes made before their writer failed, left or restarted.
-    EndedGenerationsHash {
-        /// Hash of the sender's writes from ended generations.
-        hash: u64,
-    },
+    /// The first coded symbols of the writes made before their writer failed, left or restarted. A sketch
+    /// without symbols asks for an [`Inventory`](Self::Inventory).
+    GapSketch(Vec<CodedSymbol>),
+    /// Requests writes from ended generations by their hashes, which the receiver's sketch revealed.
+    GapRequest(Vec<u64>),
     /// Lists the sender's writes from ended generations, so that the receiver can send any that are missing.
     Inventory {
         /// Whether this replies to an inventory. If not, the receiver sends its own for the same writers.

@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use rumormill_node::{Body, Compression, Config, Hello, IdEncoding, Message, Node, Wave};
+use rumormill_node::{Body, Compression, Config, Hello, IdEncoding, Message, Node, Wave, riblt};
 use rumormill_protocol::{
     Command, ConnectionEvent, Contact, Dot, Entry, MAX_MESSAGE_BYTES, NodeId, Output, Protocol, Reader,
     StartParams, Time, WarmBoot, Wire, WriteMetadata,
@@ -99,7 +99,7 @@ impl Rig {
                 let body = match body {
                     Body::Hello(hello) => Body::Hello(Hello { is_reply: true, ..hello }),
                     Body::Ping { seq, .. } => Body::Ack { seq, updates: Vec::new() },
-                    Body::EndedGenerationsHash { hash } => Body::EndedGenerationsHash { hash: !hash },
+                    Body::GapSketch(symbols) => Body::GapSketch(riblt::encode([1], symbols.len())),
                     Body::MemberIndex { member_set_hash, indexed_count, .. } => {
                         Body::MemberIndex { member_set_hash, indexed_count, is_reply: true }
                     }

@@ -6,7 +6,7 @@ use proptest::{collection::vec, prelude::*, sample::Index};
 use rumormill_node::{Body, Config, Node};
 use rumormill_protocol::{Command, Entry, MessageCategory, NodeId, Protocol, Status};
 
-use crate::world::{World, contact, entry, put};
+use crate::world::{World, contact, entry, put, with_sync};
 
 const NODES: u32 = 12;
 const WRITER: NodeId = NodeId(7);
@@ -265,6 +265,90 @@ fn a_writer_that_has_not_found_its_seeds_keeps_its_tombstones() {
         world.heal();
         world.run(seconds(120));
         assert_eq!(["k1", "k2"].map(|key| holders(world, key)), [0, 11]);
+    });
+}
+
+/// The hashes of these two keys have the same upper 32 bits.
+#[test]
+fn a_key_stays_deleted_although_a_later_one_has_a_similar_hash() {
+    in_each_world(|world| {
+        world.command(WRITER, put("s28448"));
+        world.run(seconds(15));
+        isolate(world, NodeId(3));
+
+        delete(world, "s28448");
+        create_and_delete(world, "first", 70);
+        world.command(WRITER, put("s69329"));
+        create_and_delete(world, "second", 70);
+
+        world.run(seconds(15));
+        world.heal();
+        world.run(seconds(80));
+        assert_eq!(["s28448", "s69329"].map(|key| holders(world, key)), [0, 12]);
+    });
+}
+
+#[test]
+#[ignore = "slow: replicates 50,000 writes"]
+fn a_writer_with_the_most_keys_collects_its_tombstones_after_a_restart() {
+    const LIVE: usize = 16_384;
+
+    let mut world = World::warm(8, &Config::default());
+    (3..LIVE).for_each(|number| world.command(WRITER, put(&format!("old{number}"))));
+    world.run(seconds(15));
+    restart(&mut world, 1);
+
+    for number in 3..LIVE + 100 {
+        let deleted = if number < LIVE { format!("old{number}") } else { format!("new{}", number - 100) };
+        delete(&mut world, &deleted);
+        world.command(WRITER, put(&format!("new{number}")));
+    }
+    world.run(seconds(15));
+    assert!(world.live().all(|node| node.stored_write_count(WRITER) < LIVE + 200));
+}
+
+/// Returns the bytes of digests that it takes to overwrite 200 of the keys that a writer had before its restart.
+fn digest_bytes_after_restart(keys: usize) -> usize {
+    let mut world = World::warm(NODES, &with_sync("delta"));
+    (0..keys).for_each(|number| world.command(WRITER, put(&number.to_string())));
+    world.run(seconds(15));
+    restart(&mut world, 1);
+
+    let digest_bytes = |world: &World| world.observer.bytes[&MessageCategory::Digest].1;
+    let before = digest_bytes(&world);
+    for number in 0..200 {
+        world.command(WRITER, put(&number.to_string()));
+        world.run(Duration::from_millis(300));
+    }
+    digest_bytes(&world) - before
+}
+
+#[test]
+fn looking_for_gaps_costs_the_same_however_many_keys_predate_a_restart() {
+    let few = digest_bytes_after_restart(500);
+    let many = digest_bytes_after_restart(5_000);
+    assert!(many < few * 5 / 4, "{many} bytes instead of {few}");
+}
+
+/// Only node 3 has a write from before the restart, and the writer keeps overwriting others.
+#[test]
+fn a_single_gap_is_filled_while_overwrites_are_in_flight() {
+    in_each_world(|world| {
+        (0..500).for_each(|number| world.command(WRITER, put(&number.to_string())));
+        world.run(seconds(30));
+        for node in (0..NODES).map(NodeId).filter(|node| *node != WRITER) {
+            let first = if node == NodeId(3) { 504 } else { 505 };
+            let entries = (first..=505).map(|counter| entry(WRITER.0, counter)).collect();
+            world.forge(WRITER, node, Body::SparseWrites { after: 503, entries });
+        }
+
+        world.crash(WRITER);
+        world.restart(WRITER, 1, NodeId(0));
+        for number in 0..300 {
+            world.command(WRITER, put(&number.to_string()));
+            world.run(Duration::from_millis(200));
+        }
+        assert_eq!(holders(world, "k504"), 12);
     });
 }
 

@@ -56,20 +56,23 @@ fn the_cluster_finds_its_only_seed_node_after_a_leave() {
 }
 
 #[test]
-fn each_seed_node_is_dialed_first_by_a_third_of_the_new_nodes() {
-    let mut world = World::idle(303, &Config::default());
-    let mut first_dials = [0u32; 3];
-    for node in world.nodes.iter_mut().flatten().skip(3) {
-        node.handle_command(world.now, Command::Join { seeds: (0..3).map(contact).collect() });
-        while let Some(output) = node.poll_output() {
-            if let Output::Pin(seed) = output {
-                first_dials[seed.index()] += 1;
-            }
+fn each_seed_node_is_dialed_first_by_a_third_of_the_new_or_restarted_nodes() {
+    for generation in [0, 1] {
+        let world = World::idle(303, &Config::default());
+        let mut first_dials = [0u32; 3];
+        for id in (3..303).map(NodeId) {
+            let mut node = world.node(id, generation);
+            node.handle_command(world.now, Command::Join { seeds: (0..3).map(contact).collect() });
+            let first = std::iter::from_fn(|| node.poll_output()).find_map(|output| match output {
+                Output::Pin(seed) => Some(seed),
+                _ => None,
+            });
+            first_dials[first.expect("a dial").index()] += 1;
         }
-    }
 
-    // Four standard deviations are 33.
-    assert!(first_dials.iter().all(|dials| dials.abs_diff(100) < 33), "{first_dials:?}");
+        // Four standard deviations are 33.
+        assert!(first_dials.iter().all(|dials| dials.abs_diff(100) < 33), "{first_dials:?}");
+    }
 }
 
 #[test]

@@ -32,13 +32,16 @@ const RECOMPUTE_AFTER_CONNECTION: Duration = Duration::from_secs(5);
 /// adjacent for a moment.
 const RECOMPUTE_AFTER_CHANGE: Duration = Duration::from_secs(1);
 
-/// Minimum interval between such recomputations. During a mass join each one yields different neighbors, and
-/// handshakes are expensive.
+/// Minimum interval between such recomputations, once a node has settled. During a mass join each one yields
+/// different neighbors, and handshakes are expensive.
 const MIN_RECOMPUTE_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Delay before recomputing neighbors after a join in a small cluster. Most members are neighbors there
-/// anyway, so waiting longer would save few handshakes.
-const RECOMPUTE_AFTER_SMALL_JOIN: Duration = Duration::from_millis(150);
+/// How soon a node that has just joined reacts to further joins. The cluster may still be forming, and nodes only
+/// learn of each other once they are connected. The delay doubles with each recomputation.
+const FIRST_EARLY_DELAY: Duration = Duration::from_millis(150);
+
+/// Up to this size, every join counts as the first. Most members are neighbors anyway, so waiting longer would
+/// save few handshakes.
 const SMALL_CLUSTER: usize = 16;
 
 /// This node's overlay neighbors and their probe order.
@@ -54,7 +57,8 @@ pub(crate) struct Neighbors {
     /// When this node next moves on each ring.
     own_moves: Vec<Time>,
     next_recompute: Option<Time>,
-    /// Set after a join in a small cluster, and cleared if that turns out to be the start of a mass join.
+    /// How soon a join causes a recomputation, or `None` once the node has settled.
+    early_delay: Option<Duration>,
     early_recompute: Option<Time>,
     /// Whether the current neighbors were chosen so soon after a join that they may not have heard of it.
     pub(crate) were_chosen_early: bool,
@@ -95,6 +99,7 @@ impl Neighbors {
             all_were_up: true,
             own_moves: Vec::new(),
             next_recompute: None,
+            early_delay: None,
             early_recompute: None,
             were_chosen_early: false,
             last_recompute: None,
@@ -113,6 +118,9 @@ impl Neighbors {
     ) -> NeighborChanges {
         self.last_recompute = Some(now);
         self.were_chosen_early = self.early_recompute.take().is_some();
+        self.early_delay =
+            self.early_delay.map(|delay| 2 * delay).filter(|delay| *delay < MIN_RECOMPUTE_INTERVAL);
+
         let moved: Vec<bool> = self.own_moves.iter().map(|moves| *moves <= now).collect();
         self.ring_neighbors = self.ring_neighbors(me, members, shared_cache, now);
         let successors: BTreeSet<NodeId> = self.ring_neighbors.iter().map(|found| found.successor).collect();
@@ -243,11 +251,18 @@ impl Neighbors {
         );
     }
 
+    /// Makes the next few joins cause early recomputations, because the cluster may be forming.
+    pub(crate) const fn expect_joins(&mut self) {
+        self.early_delay = Some(FIRST_EARLY_DELAY);
+    }
+
     /// Schedules a recomputation after a new member has joined.
     pub(crate) fn recompute_after_join(&mut self, now: Time, member_count: usize) {
+        if member_count <= SMALL_CLUSTER {
+            self.expect_joins();
+        }
+        self.early_recompute = self.early_recompute.or(self.early_delay.map(|delay| now + delay));
         self.recompute_soon(now);
-        let early = self.early_recompute.unwrap_or(now + RECOMPUTE_AFTER_SMALL_JOIN);
-        self.early_recompute = (member_count <= SMALL_CLUSTER).then_some(early);
     }
 
     fn schedule_recompute(&mut self, at: Time) {

@@ -11,7 +11,7 @@
 
 use std::collections::BTreeMap;
 
-use rumormill_protocol::{Entry, Key, MAX_VALUE_BYTES, Value, is_multi_writer};
+use rumormill_protocol::{Entry, Key, Value, is_multi_writer};
 
 use super::generation_of;
 use crate::util::mix_bytes;
@@ -19,11 +19,15 @@ use crate::util::mix_bytes;
 /// Ends the key of a marker for one generation. That would be a patch of a patch, so no user can write or read it.
 const GENERATION_SUFFIX: &str = "\0\0";
 
-/// A short hash of a key.
-type KeyHash = [u8; 4];
+/// A collision would let a node that missed a delete keep the key. With 32 bits, that would happen to about one
+/// in 16 nodes that missed the replacement of 16,384 keys.
+type KeyHash = [u8; 8];
 
-/// How many keys fit in a marker.
-pub(crate) const MAX_LISTED_KEYS: usize = MAX_VALUE_BYTES / size_of::<KeyHash>();
+/// How many keys a marker can list: 16,384 live ones, and the tombstones that a restarted writer keeps.
+pub(crate) const MAX_LISTED_KEYS: usize = 20_480;
+
+/// Maximum length of a marker's value, which is more than a user can write.
+pub(crate) const MAX_MARKER_BYTES: usize = MAX_LISTED_KEYS * size_of::<KeyHash>();
 
 /// The writes that a marker applies to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,13 +47,17 @@ impl Scope {
 }
 
 pub(crate) fn is_compaction(entry: &Entry) -> bool {
-    entry.key.is_empty() || entry.key.ends_with(GENERATION_SUFFIX)
+    is_marker_key(&entry.key)
+}
+
+pub(crate) fn is_marker_key(key: &str) -> bool {
+    key.is_empty() || key.ends_with(GENERATION_SUFFIX)
 }
 
 /// Builds a marker's value: the sorted hashes of the keys to keep.
 ///
-/// Returns `None` if that exceeds the value size limit. The tombstones then remain, bounded only by the
-/// per-writer key limit.
+/// Returns `None` beyond [`MAX_LISTED_KEYS`]. The tombstones then remain, bounded only by the per-writer key
+/// limit.
 pub(super) fn value<'a>(kept: impl Iterator<Item = &'a Entry>) -> Option<Value> {
     let listed = kept.filter(|entry| !is_multi_writer(&entry.key) && !is_compaction(entry));
     let mut hashes: Vec<KeyHash> = listed.map(|entry| key_hash(&entry.key)).collect();
@@ -80,5 +88,5 @@ fn keeps(marker: &Entry, entry: &Entry) -> bool {
 }
 
 fn key_hash(key: &str) -> KeyHash {
-    ((mix_bytes(key.as_bytes()) >> 32) as u32).to_le_bytes()
+    mix_bytes(key.as_bytes()).to_le_bytes()
 }

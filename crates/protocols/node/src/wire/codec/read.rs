@@ -9,7 +9,7 @@ use rumormill_protocol::{
 use super::{kind, quorum, reconcile};
 use crate::{
     membership::MemberState,
-    replication::store::MAX_CONTEXT,
+    replication::store::{MAX_CONTEXT, MAX_MARKER_BYTES, is_marker_key},
     util::limits::{MAX_DIGEST_ENTRIES, MEMBERS_PER_MESSAGE},
     wire::{
         Body, Digest, Hello, StateChecksum, Update, Wave,
@@ -79,9 +79,8 @@ pub(super) fn body(kind: u8, mut reader: Reader<'_>) -> Result<Body, DecodeError
             let indexed_count = u32::try_from(number >> 1).map_err(|_| DecodeError::Range)?;
             Body::MemberIndex { member_set_hash, indexed_count, is_reply: number & 1 == 1 }
         }
-        kind::ENDED_GENERATIONS_HASH => {
-            Body::EndedGenerationsHash { hash: u64::from_le_bytes(reader.array()?) }
-        }
+        kind::GAP_SKETCH => Body::GapSketch(reconcile::symbols(&mut reader)?),
+        kind::GAP_REQUEST => Body::GapRequest(reconcile::items(&mut reader)?),
         kind::INVENTORY => Body::Inventory { is_reply: reader.varint()? & 1 == 1, dots: dots(&mut reader)? },
         kind::VERSIONS => Body::Versions(digest(&mut reader)?),
         kind::SPARSE_WRITES => Body::SparseWrites { after: reader.varint()?, entries: entries(&mut reader)? },
@@ -264,7 +263,8 @@ fn entry(reader: &mut Reader<'_>, writer: NodeId) -> Result<Entry, DecodeError> 
 
     let key = std::str::from_utf8(reader.take(length as usize)?).map_err(|_| DecodeError::Text)?;
     let deletes = flags & IS_TOMBSTONE > 0;
-    let value = if deletes { &[] } else { reader.bytes(MAX_VALUE_BYTES)? };
+    let value_bytes_max = if is_marker_key(key) { MAX_MARKER_BYTES } else { MAX_VALUE_BYTES };
+    let value = if deletes { &[] } else { reader.bytes(value_bytes_max)? };
     let context = if flags & HAS_CONTEXT > 0 { context(reader)? } else { Vec::new() };
 
     Ok(Entry {

@@ -35,10 +35,7 @@ impl<S: Sink> Writer<'_, S> {
             Reconcile::Symbols { first, more, symbols } => {
                 self.out.put(&[SYMBOLS]);
                 self.put_number(((*first as u64) << 1) | u64::from(*more));
-                for symbol in symbols {
-                    self.out.put(&symbol.sum.to_le_bytes());
-                    self.out.put(&symbol.checksum.to_le_bytes());
-                }
+                self.put_symbols(symbols);
             }
             Reconcile::MoreSymbols => self.out.put(&[MORE_SYMBOLS]),
             Reconcile::Done => self.out.put(&[DONE]),
@@ -47,8 +44,19 @@ impl<S: Sink> Writer<'_, S> {
 
     fn put_hashes(&mut self, tag: u8, hashes: &[u64]) {
         self.out.put(&[tag]);
-        for hash in hashes {
-            self.out.put(&hash.to_le_bytes());
+        self.put_items(hashes);
+    }
+
+    pub(super) fn put_items(&mut self, items: &[u64]) {
+        for item in items {
+            self.out.put(&item.to_le_bytes());
+        }
+    }
+
+    pub(super) fn put_symbols(&mut self, symbols: &[CodedSymbol]) {
+        for symbol in symbols {
+            self.out.put(&symbol.sum.to_le_bytes());
+            self.out.put(&symbol.checksum.to_le_bytes());
         }
     }
 }
@@ -65,11 +73,11 @@ pub(super) fn step(reader: &mut Reader<'_>) -> Result<Reconcile, DecodeError> {
             }
             Ok(Reconcile::Branches(branches))
         }
-        UNKNOWN => list(reader, Reconcile::MAX_ITEMS, hash).map(Reconcile::Unknown),
+        UNKNOWN => items(reader).map(Reconcile::Unknown),
         SYMBOLS => {
             let number = reader.varint_u32()? as usize;
             let first = number >> 1;
-            let symbols = list(reader, Reconcile::MAX_ITEMS, symbol)?;
+            let symbols = symbols(reader)?;
             if symbols.is_empty() || first + symbols.len() > MAX_SYMBOLS {
                 return Err(DecodeError::Range);
             }
@@ -79,6 +87,14 @@ pub(super) fn step(reader: &mut Reader<'_>) -> Result<Reconcile, DecodeError> {
         DONE => Ok(Reconcile::Done),
         other => Err(DecodeError::Tag(other)),
     }
+}
+
+pub(super) fn items(reader: &mut Reader<'_>) -> Result<Vec<u64>, DecodeError> {
+    list(reader, Reconcile::MAX_ITEMS, hash)
+}
+
+pub(super) fn symbols(reader: &mut Reader<'_>) -> Result<Vec<CodedSymbol>, DecodeError> {
+    list(reader, Reconcile::MAX_ITEMS, symbol)
 }
 
 /// Reads at most `limit` elements, which fill the rest of the message.

@@ -154,7 +154,8 @@ fn spec_examples_match_the_encoder() {
         Body::SyncRequest,
         Body::ChangedVersions([3, 4, 5, 9].map(|writer| Dot { writer: NodeId(writer), counter: 8 }).to_vec()),
         Body::FlowAck { arrived_at_us: 300 },
-        Body::EndedGenerationsHash { hash: 300 },
+        Body::GapSketch(riblt::encode([300], 1)),
+        Body::GapRequest(vec![300]),
         Body::Inventory { is_reply: false, dots: vec![entry(9).dot, entry(10).dot] },
         Body::Reconcile(Reconcile::Root(300)),
         Body::Reconcile(Reconcile::Branches(vec![Branch {

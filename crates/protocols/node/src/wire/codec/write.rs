@@ -71,7 +71,8 @@ impl<S: Sink> Writer<'_, S> {
             Body::ChangedVersions(dots) => {
                 self.put_versions(0, &dots.iter().map(|dot| (dot.writer, dot.counter)).collect::<Vec<_>>());
             }
-            Body::EndedGenerationsHash { hash } => self.out.put(&hash.to_le_bytes()),
+            Body::GapSketch(symbols) => self.put_symbols(symbols),
+            Body::GapRequest(items) => self.put_items(items),
             Body::Inventory { is_reply, dots } => {
                 self.put_number(u64::from(*is_reply));
                 self.put_dot_runs(dots);
