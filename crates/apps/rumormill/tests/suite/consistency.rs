@@ -168,7 +168,7 @@ fn writes_that_outlast_the_drain_are_undelivered_but_not_diverged() {
 #[test]
 fn congestion_collapse_is_not_divergence() {
     let dir = TempDir::new().expect("a directory");
-    for (out, cause) in [("slow", "network.rate=20kbit --fidelity message"), ("lossy", "network.loss=80%")] {
+    for (out, cause) in [("slow", "network.rate=8kbit --fidelity message"), ("lossy", "network.loss=80%")] {
         let options = format!("--nodes 6 --sync delta-push --set {cause} --repetitions 1");
         output(dir.path(), &format!("run --on sim {options} --out {out}"));
         assert_eq!(result(&dir.path().join(out))["details"]["not_checked"], "writes-missing", "{cause}");

@@ -6,11 +6,11 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
-use rumormill_protocol::{Entry, Key, is_multi_writer};
+use rumormill_protocol::{Entry, Key, NodeId, is_multi_writer};
 
 use super::{
     Replication,
-    store::{MAX_KEYS, MAX_LISTED_KEYS, NodeStore, Scope},
+    store::{MAX_KEYS, MAX_LISTED_KEYS, NodeStore, Scope, is_marker_key},
 };
 use crate::{
     node::{Context, NodeLifecycle},
@@ -76,7 +76,8 @@ impl Replication {
 
         // A node that hasn't found its cluster has recovered nothing.
         let is_lost = floor > 0 && !has_found_cluster(store, cx);
-        let limit = (live + kept.len()).max(if is_lost { MAX_KEPT } else { 0 });
+        let listed = if are_bulky(&collectable, store, me) { 0 } else { live + kept.len() };
+        let limit = listed.max(if is_lost { MAX_KEPT } else { 0 });
         let is_due = collectable.len() > limit.min(free_keys).max(MAX_COLLECTABLE);
 
         let outweighs_marker = collectable.len() + kept.len() > live && live <= MAX_LISTED_KEYS;
@@ -135,4 +136,12 @@ fn is_tombstone(entry: &Entry) -> bool {
 
 fn key_hash(entry: &Entry) -> u64 {
     mix_bytes(entry.key.as_bytes())
+}
+
+/// Whether these tombstones are half as large as the rest of the log, as happens with long keys and short values.
+/// They would then inflate every transfer of the full state.
+fn are_bulky(tombstones: &[&Entry], store: &NodeStore, me: NodeId) -> bool {
+    let bytes = |entry: &Entry| entry.key.len() + entry.value.len();
+    let dead_bytes: usize = tombstones.iter().copied().map(bytes).sum();
+    3 * dead_bytes > store.state().view(me).iter().filter(|entry| !is_marker_key(&entry.key)).map(bytes).sum()
 }

@@ -307,6 +307,15 @@ fn a_writer_with_the_most_keys_collects_its_tombstones_after_a_restart() {
     assert!(world.live().all(|node| node.stored_write_count(WRITER) < LIVE + 200));
 }
 
+#[test]
+fn tombstones_with_long_keys_do_not_outweigh_the_live_data() {
+    let mut world = World::warm(8, &Config::default());
+    (0..1_000).for_each(|number| world.command(WRITER, put(&number.to_string())));
+    create_and_delete(&mut world, &"long".repeat(60), 900);
+    world.run(seconds(15));
+    assert!(world.live().all(|node| node.stored_write_count(WRITER) < 1_200));
+}
+
 /// Returns the bytes of digests that it takes to overwrite 200 of the keys that a writer had before its restart.
 fn digest_bytes_after_restart(keys: usize) -> usize {
     let mut world = World::warm(NODES, &with_sync("delta"));
