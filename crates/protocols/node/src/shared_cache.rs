@@ -11,7 +11,7 @@ use smart_default::SmartDefault;
 
 use crate::{
     membership::overlay::{RingIndex, Rings},
-    replication::store::{WarmBootState, WriterLog, are_equal},
+    replication::store::{Histories, WarmBootState, WriterLog, are_equal},
     util::writes_hash,
 };
 
@@ -36,6 +36,8 @@ const MAX_SPANS: usize = 4;
 #[derive(Default)]
 pub struct SharedCache {
     boot: OnceLock<Arc<WarmBootState>>,
+    /// For the nodes that have that boot, or none.
+    pub(crate) histories: Histories,
     logs: Mutex<Logs>,
     writes: Mutex<Interned<Dot, Entry>>,
     ring_indexes: Mutex<BTreeMap<Time, Arc<RingIndex>>>,
@@ -63,6 +65,11 @@ impl SharedCache {
     pub(crate) fn boot(&self, warm: &Arc<WarmBoot>) -> Arc<WarmBootState> {
         let boot = self.boot.get_or_init(|| Arc::new(WarmBootState::new(warm)));
         if Arc::ptr_eq(&boot.warm, warm) { Arc::clone(boot) } else { Arc::new(WarmBootState::new(warm)) }
+    }
+
+    /// Whether [`boot`](Self::boot) shares this data.
+    pub(crate) fn has_boot(&self, boot: &Arc<WarmBootState>) -> bool {
+        self.boot.get().is_some_and(|known| Arc::ptr_eq(known, boot))
     }
 
     /// Interns a log with these entries.

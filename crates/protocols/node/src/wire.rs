@@ -5,7 +5,9 @@ mod id_encoding;
 mod message;
 mod reconcile;
 
-pub(crate) use self::id_encoding::{FULL_ID_BYTES, encode_writer_ranges, key_header, member_id_bytes};
+pub(crate) use self::id_encoding::{
+    FULL_ID_BYTES, encode_writer_ranges, key_header, member_id_bytes, writer_ranges,
+};
 pub use self::{
     id_encoding::IdEncoding,
     message::{Body, Digest, Hello, Message, StateChecksum, Update, Wave},

@@ -139,17 +139,7 @@ impl Replica {
         let end = NodeId(theirs.end);
 
         if let Some(state) = theirs.versions.state_if_same_warm_boot(mine) {
-            // Versions can differ only where the two nodes don't share a log.
-            let changed = mine.unshared_logs(state, first, end).chain(state.unshared_logs(mine, first, end));
-            let mut writers: Vec<NodeId> = changed.map(|(writer, _)| writer).collect();
-            // Both halves are sorted, and the stable sort only merges them.
-            writers.sort();
-            writers.dedup();
-            return writers
-                .into_iter()
-                .map(|writer| (writer, mine.version(writer), state.version(writer)))
-                .filter(|(_, mine, theirs)| mine != theirs)
-                .collect();
+            return mine.compare_versions(state, first..end);
         }
 
         // Otherwise, merge the two sorted lists.

@@ -230,11 +230,8 @@ impl Replica {
     /// keys that have since been reaped from the member table.
     fn writers_with_ended_generations(&self, cx: &Context) -> Vec<NodeId> {
         let mut writers = cx.members.departed_or_restarted();
-        for (writer, log) in self.store.state().all_changed_logs() {
-            if !cx.members.contains(writer) && !log.is_empty() {
-                writers.push(writer);
-            }
-        }
+        let reaped = self.store.state().changed_writers().filter(|writer| !cx.members.contains(*writer));
+        writers.extend(reaped.filter(|writer| self.store.version(*writer) > 0));
         writers.sort_unstable();
         writers
     }

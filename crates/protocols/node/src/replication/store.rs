@@ -1,7 +1,9 @@
 //! The replicated key-value store, organized as one log per writer that holds its latest write to each key.
 
 mod boot;
+mod changed_logs;
 mod compaction;
+mod history;
 mod journal;
 mod key_index;
 mod page_estimate;
@@ -10,6 +12,7 @@ mod snapshot;
 mod state_page;
 #[cfg(test)]
 mod tests;
+mod totals;
 mod version_list;
 mod writer_log;
 mod writer_table;
@@ -32,6 +35,7 @@ use crate::{
 pub(crate) use self::{
     boot::WarmBootState,
     compaction::{MAX_LISTED_KEYS, MAX_MARKER_BYTES, Scope, is_marker_key},
+    history::Histories,
     journal::are_equal,
     key_index::{ItemPrefix, KeyIndex},
     page_estimate::PageEstimate,
@@ -60,7 +64,6 @@ const JOURNAL_FROM: usize = 128;
 pub(crate) struct NodeStore {
     state: Snapshot,
     shared_cache: Option<Arc<SharedCache>>,
-    hash: u64,
     shared: SharedKeys,
     /// New writes to shared keys that dropped part of their predecessor's causal context.
     lost_contexts: Vec<Dot>,
@@ -76,13 +79,14 @@ pub(crate) struct NodeStore {
 
 impl NodeStore {
     pub(crate) fn new(shared_cache: Option<Arc<SharedCache>>) -> Self {
-        Self { shared_cache, ..Self::default() }
+        let history = shared_cache.as_ref().map(|cache| cache.histories.latest());
+        Self { state: Snapshot::new(None, history), shared_cache, ..Self::default() }
     }
 
     pub(crate) fn load(&mut self, base: Arc<WarmBootState>) {
-        self.hash = base.state_hash;
         let has_shared_keys = base.has_shared_keys;
-        self.state = Snapshot::from_boot(base);
+        let cache = self.shared_cache.as_ref().filter(|cache| cache.has_boot(&base));
+        self.state = Snapshot::new(Some(base), cache.map(|cache| cache.histories.latest()));
         if has_shared_keys {
             self.shared.load(&self.state);
         }
@@ -130,28 +134,39 @@ impl NodeStore {
     /// Applies one write. The first node in the process builds the new log, and the others reuse it.
     fn apply_shared(&mut self, write: &Entry) -> bool {
         let writer = write.dot.writer;
-        let successor = self.state.successor(writer);
-        if let Some(next) = successor.and_then(|successor| successor.after(write)) {
-            self.replace(writer, next);
+        self.note_unindexed(writer);
+        if self.state.follow(write) {
             return true;
         }
-        if write.dot.counter <= self.version(writer) {
-            return false;
-        }
 
-        let long = self.state.changed_log(writer).filter(|old| (JOURNAL_FROM..MAX_KEYS).contains(&old.len()));
-        let appended = long.and_then(|old| old.appended(&self.intern_write(write))).map(Arc::new);
-        let Some(next) =
-            appended.or_else(|| self.copy_with(writer, std::slice::from_ref(write), &mut [false]))
-        else {
-            return false;
-        };
+        let old = self.state.changed_log(writer);
+        let known = old.and_then(|old| old.successor.after(write));
+        let Some(next) = known.or_else(|| self.log_after(write)) else { return false };
 
-        if let Some(successor) = successor {
-            successor.set(&next);
+        // Followers wouldn't check for lost contexts.
+        if generation_of(write.dot) > 0 && is_multi_writer(&write.key) {
+            self.replace(writer, next);
+        } else {
+            self.state.lead(writer, next);
         }
-        self.replace(writer, next);
         true
+    }
+
+    /// Builds the log that results from one write, unless the write isn't new.
+    fn log_after(&self, write: &Entry) -> Option<Arc<WriterLog>> {
+        let writer = write.dot.writer;
+        if write.dot.counter <= self.version(writer) {
+            return None;
+        }
+
+        let old = self.state.changed_log(writer);
+        let long = old.filter(|old| (JOURNAL_FROM..MAX_KEYS).contains(&old.len()));
+        let appended = long.and_then(|old| old.appended(&self.intern_write(write))).map(Arc::new);
+        let next = appended.or_else(|| self.copy_with(writer, std::slice::from_ref(write), &mut [false]))?;
+        if let Some(old) = old {
+            old.successor.set(&next);
+        }
+        Some(next)
     }
 
     /// Returns a writer's log with these writes applied, unless none is new. Sets `new` for those that are.
@@ -187,6 +202,10 @@ impl NodeStore {
     /// in order. Nodes that repeatedly exchange logs this way converge.
     pub(crate) fn fill_gaps(&mut self, writer: NodeId, writer_entries: &[Entry]) -> Vec<Dot> {
         self.note_patches(writer_entries);
+        if writer_entries.first().is_none_or(|first| first.dot.counter > self.version(writer)) {
+            return Vec::new();
+        }
+
         let held = self.log(writer);
         let is_skipped = |entry: &&Entry| {
             held.binary_search_by_key(&entry.dot, |held| held.dot).is_err_and(|index| index < held.len())
@@ -399,8 +418,8 @@ impl NodeStore {
     }
 
     /// Order-independent hash of all writes.
-    pub(crate) const fn hash(&self) -> u64 {
-        self.hash
+    pub(crate) fn hash(&self) -> u64 {
+        self.state.state_hash()
     }
 
     /// Brings this store's only index up to date, and returns the items that it gained or lost.
@@ -451,12 +470,16 @@ impl NodeStore {
                 .extend(new_shared.filter(|entry| loses_context(&self.state, entry)).map(|entry| entry.dot));
         }
 
+        self.note_unindexed(writer);
+        self.state.replace(writer, log);
+    }
+
+    /// Keeps the log that the index describes, before it is replaced.
+    #[inline]
+    fn note_unindexed(&mut self, writer: NodeId) {
         if let Some(indexed_logs) = &mut self.indexed_logs {
             indexed_logs.entry(writer).or_insert_with(|| self.state.changed_log(writer).cloned());
         }
-
-        self.hash = self.hash.wrapping_sub(self.state.state_hash(writer)).wrapping_add(log.state_hash());
-        self.state.replace(writer, log);
     }
 }
 

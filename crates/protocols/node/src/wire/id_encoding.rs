@@ -1,5 +1,7 @@
 //! Encodings for member IDs and key headers, shared by the codec and size calculations.
 
+use std::ops::Range;
+
 use rumormill_protocol::{Entry, MAX_KEY_BYTES, NodeId, WIRE_ID_BYTES, varint_len};
 
 /// How references to members are encoded on a connection.
@@ -39,14 +41,23 @@ pub(crate) fn key_header(entry: &Entry) -> u64 {
     entry.key.len() as u64 | ((deletes | has_context) << KEY_LENGTH_BITS)
 }
 
-/// Run-length encodes a digest's writers, which must be sorted and start at or after `first`.
+/// Groups a digest's writers, which must be sorted, into ranges of consecutive IDs.
+pub(crate) fn writer_ranges(versions: &[(NodeId, u64)]) -> impl Iterator<Item = Range<u32>> {
+    let runs = versions.chunk_by(|(previous, _), (writer, _)| previous.0 + 1 == writer.0);
+    runs.map(|run| run[0].0.0..run[0].0.0 + run.len() as u32)
+}
+
+/// Run-length encodes [`writer_ranges`] that start at or after `first`.
 ///
-/// Each range of consecutive IDs yields the number of IDs skipped before it, shifted left by one. If the
-/// range has several writers, the low bit is set and its length follows.
-pub(crate) fn encode_writer_ranges(first: u32, versions: &[(NodeId, u64)]) -> impl Iterator<Item = u64> {
+/// Each range yields the number of IDs skipped before it, shifted left by one. If the range has several writers, the
+/// low bit is set and its length follows.
+pub(crate) fn encode_writer_ranges(
+    first: u32,
+    ranges: impl Iterator<Item = Range<u32>>,
+) -> impl Iterator<Item = u64> {
     let mut next = u64::from(first);
-    versions.chunk_by(|(previous, _), (writer, _)| previous.0 + 1 == writer.0).flat_map(move |range| {
-        let skipped = u64::from(range[0].0.0) - next;
+    ranges.flat_map(move |range| {
+        let skipped = u64::from(range.start) - next;
         let length = range.len() as u64;
         next += skipped + length;
         std::iter::once(2 * skipped + u64::from(length > 1)).chain((length > 1).then_some(length))

@@ -184,8 +184,7 @@ impl Backlog {
         let Some(pending) = self.pending.remove(&writer) else { return };
         self.repairs -= usize::from(pending.reason == QueueReason::Repair);
 
-        let [_, waiting] = store.state().view(writer).split_at(pending.first);
-        for entry in waiting {
+        for entry in store.state().writes_from(Dot { writer, counter: pending.first }) {
             if batch.bytes >= bytes_max {
                 return self.add(entry.dot, pending.reason);
             }

@@ -8,14 +8,12 @@ use std::{
 use rumormill_protocol::{NodeId, WarmBoot, is_multi_writer};
 
 use super::{
-    key_index::WarmBootItems,
-    state_page::WarmBootPage,
-    version_list::WarmBootVersions,
-    writer_log::{Successor, writes_bytes_max},
+    key_index::WarmBootItems, state_page::WarmBootPage, version_list::WarmBootVersions,
+    writer_log::LogSummary,
 };
 use crate::{
     membership::{MemberState, state_hash},
-    util::{mix2, writes_hash},
+    util::mix2,
 };
 
 /// A [`WarmBoot`] and the values derived from it, which are the same for every node.
@@ -34,21 +32,13 @@ pub(crate) struct WarmBootState {
     pub(super) logs: Box<[LogSummary]>,
     /// The state split into message-sized pages.
     pages: OnceLock<Vec<WarmBootPage>>,
-    /// Maximum encoded size of each log, indexed by writer.
-    log_bytes_max: OnceLock<Vec<usize>>,
+    /// The last element stands for all later writers.
+    page_by_writer: OnceLock<Vec<u32>>,
     /// The versions of all writers, indexed by writer.
     versions: OnceLock<Vec<(NodeId, u64)>>,
     /// The nonzero versions, split into messages.
     digest: OnceLock<Vec<WarmBootVersions>>,
     items: OnceLock<Arc<WarmBootItems>>,
-}
-
-/// What applying a writer's first write needs to know about its log, without having to read the entries.
-#[derive(Debug)]
-pub(super) struct LogSummary {
-    pub(super) version: u64,
-    pub(super) state_hash: u64,
-    pub(super) successor: Successor,
 }
 
 impl WarmBootState {
@@ -57,12 +47,7 @@ impl WarmBootState {
         let members = warm.members.iter().map(|contact| state_hash(contact.id, alive));
 
         let writers = warm.entries.last().map_or(0, |entry| entry.dot.writer.0 + 1);
-        let summarize = |writer| LogSummary {
-            version: warm.version(writer),
-            state_hash: writes_hash(warm.log(writer)),
-            successor: Successor::default(),
-        };
-        let logs: Box<[_]> = (0..writers).map(NodeId).map(summarize).collect();
+        let logs: Box<[_]> = (0..writers).map(|writer| LogSummary::of(warm.log(NodeId(writer)))).collect();
         let state_hash = logs.iter().map(|log| log.state_hash).fold(0, u64::wrapping_add);
 
         Self {
@@ -73,7 +58,7 @@ impl WarmBootState {
             has_shared_keys: warm.entries.iter().any(|entry| is_multi_writer(&entry.key)),
             logs,
             pages: OnceLock::new(),
-            log_bytes_max: OnceLock::new(),
+            page_by_writer: OnceLock::new(),
             versions: OnceLock::new(),
             digest: OnceLock::new(),
             items: OnceLock::new(),
@@ -88,14 +73,14 @@ impl WarmBootState {
         self.pages.get_or_init(|| WarmBootPage::all(&self.warm))
     }
 
-    /// Maximum encoded size of a writer's log.
-    pub(super) fn log_bytes_max(&self, writer: NodeId) -> usize {
-        let lengths = self.log_bytes_max.get_or_init(|| {
-            (0..self.logs.len() as u32)
-                .map(|number| writes_bytes_max(self.warm.log(NodeId(number))))
-                .collect()
+    /// The index of the page with a writer's log.
+    #[inline]
+    pub(super) fn page_of(&self, writer: NodeId) -> usize {
+        let pages = self.page_by_writer.get_or_init(|| {
+            let page_of = |writer| self.pages().partition_point(|page| page.end.index() <= writer) as u32;
+            (0..=self.logs.len()).map(page_of).collect()
         });
-        lengths.get(writer.index()).copied().unwrap_or(0)
+        pages[writer.index().min(self.logs.len())] as usize
     }
 
     pub(super) fn items(&self) -> Arc<WarmBootItems> {

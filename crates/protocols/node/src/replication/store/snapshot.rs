@@ -1,25 +1,59 @@
 //! Copy-on-write snapshots of the store.
 
-use std::{borrow::Cow, sync::Arc};
+use std::{
+    borrow::Cow,
+    ops::Range,
+    sync::{Arc, OnceLock},
+};
 
 use rumormill_protocol::{Dot, Entry, NodeId, StoredState};
 
 use super::{
-    WarmBootState, WriterLog, boot::LogSummary, journal::LogView, writer_log::Successor,
-    writer_table::WriterTable,
+    WarmBootState, WriterLog,
+    changed_logs::ChangedLogs,
+    history::History,
+    journal::{LogView, are_equal},
+    totals::{DigestTotals, LogChange, PageTotals},
+    writer_log::LogSummary,
+    writer_table::{ALL_WRITERS, overlay},
 };
 
 /// A node's state at one instant: the warm boot's logs, overlaid with those changed since. Cloning is O(1).
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Snapshot {
     boot: Option<Arc<WarmBootState>>,
+    changes: Arc<Changes>,
+}
+
+#[derive(Clone, Debug, Default)]
+struct Changes {
     /// An empty log masks a warm boot log that has expired.
-    changed: Arc<WriterTable<Arc<WriterLog>>>,
+    logs: ChangedLogs,
+    /// What the changes have added to the warm boot's state hash.
+    state_hash: u64,
+    /// These totals are only kept up to date once a node has needed them.
+    digest: OnceLock<DigestTotals>,
+    pages: OnceLock<PageTotals>,
+}
+
+impl Changes {
+    #[inline]
+    fn record(&mut self, boot: Option<&WarmBootState>, change: LogChange) {
+        self.state_hash =
+            self.state_hash.wrapping_sub(change.old.state_hash).wrapping_add(change.new.state_hash);
+        if let Some(digest) = self.digest.get_mut() {
+            digest.record(change);
+        }
+        if let Some(pages) = self.pages.get_mut() {
+            pages.record(boot, change);
+        }
+    }
 }
 
 impl Snapshot {
-    pub(crate) fn from_boot(boot: Arc<WarmBootState>) -> Self {
-        Self { boot: Some(boot), changed: Arc::default() }
+    /// All snapshots with the same `history` must have the same `boot`, or none.
+    pub(super) fn new(boot: Option<Arc<WarmBootState>>, history: Option<Arc<History>>) -> Self {
+        Self { boot, changes: Arc::new(Changes { logs: ChangedLogs::new(history), ..Changes::default() }) }
     }
 
     pub(crate) fn boot(&self) -> Option<&Arc<WarmBootState>> {
@@ -47,7 +81,7 @@ impl Snapshot {
     /// The log of a writer, if it has changed since the warm boot.
     #[inline]
     pub(crate) fn changed_log(&self, writer: NodeId) -> Option<&Arc<WriterLog>> {
-        self.changed.get(writer)
+        self.changes.logs.get(writer)
     }
 
     /// Returns a write, unless it has been superseded.
@@ -69,34 +103,71 @@ impl Snapshot {
         self.changed_log(writer).map_or_else(|| LogView::new(self.warm_boot_log(writer)), |log| log.view())
     }
 
+    /// Returns a writer's writes from this counter on.
+    #[inline]
+    pub(crate) fn writes_from(&self, first: Dot) -> impl Iterator<Item = &Entry> {
+        // Nodes mostly send a writer's last write, which the history has at hand.
+        let step = self.changes.logs.step(first.writer).filter(|step| step.summary.version == first.counter);
+        let view =
+            step.map_or_else(|| self.view(first.writer), |step| LogView::new(step.last_write.as_slice()));
+        let [_, later] = view.split_at(first.counter);
+        later
+    }
+
     /// The counter of a writer's last write.
     #[inline]
     pub(crate) fn version(&self, writer: NodeId) -> u64 {
-        match self.changed_log(writer) {
-            Some(log) => log.version(),
-            None => self.boot_summary(writer).map_or(0, |log| log.version),
-        }
+        self.summary(writer).version
     }
 
-    /// A writer's contribution to the state hash.
-    pub(super) fn state_hash(&self, writer: NodeId) -> u64 {
-        match self.changed_log(writer) {
-            Some(log) => log.state_hash(),
-            None => self.boot_summary(writer).map_or(0, |log| log.state_hash),
-        }
-    }
-
-    /// The successor of a writer's current log, unless the writer is unknown.
-    pub(super) fn successor(&self, writer: NodeId) -> Option<&Successor> {
-        match self.changed_log(writer) {
-            Some(log) => Some(&log.successor),
-            None => self.boot_summary(writer).map(|log| &log.successor),
-        }
+    /// Order-independent hash of all writes.
+    pub(super) fn state_hash(&self) -> u64 {
+        self.boot.as_ref().map_or(0, |boot| boot.state_hash).wrapping_add(self.changes.state_hash)
     }
 
     #[inline]
-    pub(super) fn boot_summary(&self, writer: NodeId) -> Option<&LogSummary> {
-        self.boot.as_ref()?.logs.get(writer.index())
+    fn summary(&self, writer: NodeId) -> LogSummary {
+        self.changes.logs.summary(writer).unwrap_or_else(|| self.boot_summary(writer))
+    }
+
+    #[inline]
+    pub(super) fn boot_summary(&self, writer: NodeId) -> LogSummary {
+        self.boot.as_ref().and_then(|boot| boot.logs.get(writer.index())).copied().unwrap_or_default()
+    }
+
+    pub(super) fn digest_totals(&self) -> &DigestTotals {
+        self.changes.digest.get_or_init(|| {
+            let mut totals = DigestTotals::at_boot(self.boot.as_deref());
+            self.changes_since_boot().for_each(|change| totals.record(change));
+            totals
+        })
+    }
+
+    pub(super) fn page_totals(&self) -> &PageTotals {
+        self.changes.pages.get_or_init(|| {
+            let mut totals = PageTotals::at_boot(self.boot.as_deref());
+            self.changes_since_boot().for_each(|change| totals.record(self.boot.as_deref(), change));
+            totals
+        })
+    }
+
+    fn changes_since_boot(&self) -> impl Iterator<Item = LogChange> {
+        self.all_changed_logs().map(|(writer, log)| LogChange {
+            writer,
+            old: self.boot_summary(writer),
+            new: log.summary(),
+            was_changed: false,
+            is_changed: true,
+        })
+    }
+
+    /// Describes the change from a writer's current log to `new`.
+    #[inline]
+    fn change_to(&self, writer: NodeId, new: LogSummary) -> LogChange {
+        let changed = self.changes.logs.summary(writer);
+        let old = changed.unwrap_or_else(|| self.boot_summary(writer));
+        let is_changed = new.version > 0 || self.boot_summary(writer).version > 0;
+        LogChange { writer, old, new, was_changed: changed.is_some(), is_changed }
     }
 
     /// Returns the versions of writers in `first..end`, sorted by writer.
@@ -104,26 +175,73 @@ impl Snapshot {
         let boot =
             self.boot.as_ref().and_then(|boot| boot.versions().get(first.index()..)).unwrap_or_default();
         let mut versions = boot[..boot.len().min(end.index().saturating_sub(first.index()))].to_vec();
-        for (writer, log) in self.changed_logs(first, end) {
+        self.changes.logs.for_each_version(first..end, |writer, version| {
             match writer.index() - first.index() {
-                index if index < boot.len() => versions[index].1 = log.version(),
-                _ => versions.push((writer, log.version())),
+                index if index < boot.len() => versions[index].1 = version,
+                _ => versions.push((writer, version)),
             }
-        }
+        });
 
+        // The new writers form two sorted runs, which the stable sort only merges.
+        if let Some(added) = versions.get_mut(boot.len()..) {
+            added.sort();
+        }
         versions.retain(|(_, version)| *version > 0);
         versions
     }
 
     /// Replaces a writer's log without affecting existing clones.
+    pub(super) fn replace(&mut self, writer: NodeId, log: Arc<WriterLog>) {
+        self.renew_history();
+        self.replace_in_history(writer, log);
+    }
+
+    /// Like [`replace`](Self::replace), for a log that results from applying only its last write. Other nodes can
+    /// then [`follow`](Self::follow).
+    pub(super) fn lead(&mut self, writer: NodeId, log: Arc<WriterLog>) {
+        self.renew_history();
+        let from = self.changes.logs.place(writer, self.boot.is_some());
+        self.replace_in_history(writer, log);
+        if let Some(from) = from
+            && let Some(step) = self.changes.logs.step(writer)
+        {
+            step.link_from(from);
+        }
+    }
+
+    /// Applies a write if another node has [led](Self::lead) the way from the same log, and returns whether one has.
     #[inline]
-    pub(crate) fn replace(&mut self, writer: NodeId, log: Arc<WriterLog>) {
-        let is_gone = log.is_empty() && self.warm_boot_log(writer).is_empty();
-        let changed = Arc::make_mut(&mut self.changed);
-        if is_gone {
-            changed.remove(writer);
+    pub(super) fn follow(&mut self, write: &Entry) -> bool {
+        let writer = write.dot.writer;
+        let logs = &self.changes.logs;
+        let next = logs.place(writer, self.boot.is_some()).and_then(|from| logs.next_step(writer, from));
+        let Some((position, step)) = next else { return false };
+        if !step.last_write.as_ref().is_some_and(|last| are_equal((last, write))) {
+            return false;
+        }
+
+        let change = self.change_to(writer, step.summary);
+        let changes = Arc::make_mut(&mut self.changes);
+        changes.logs.advance(writer, position);
+        changes.record(self.boot.as_deref(), change);
+        true
+    }
+
+    #[inline]
+    fn renew_history(&mut self) {
+        if self.changes.logs.needs_new_history() {
+            Arc::make_mut(&mut self.changes).logs.renew();
+        }
+    }
+
+    fn replace_in_history(&mut self, writer: NodeId, log: Arc<WriterLog>) {
+        let change = self.change_to(writer, log.summary());
+        let changes = Arc::make_mut(&mut self.changes);
+        changes.record(self.boot.as_deref(), change);
+        if change.is_changed {
+            changes.logs.insert(writer, log);
         } else {
-            changed.insert(writer, log);
+            changes.logs.remove(writer);
         }
     }
 
@@ -133,33 +251,49 @@ impl Snapshot {
         first: NodeId,
         end: NodeId,
     ) -> impl Iterator<Item = (NodeId, &Arc<WriterLog>)> {
-        self.changed.range(first..end)
+        self.changes.logs.range(first..end)
     }
 
-    pub(crate) fn all_changed_logs(&self) -> impl Iterator<Item = (NodeId, &Arc<WriterLog>)> {
-        self.changed_logs(NodeId(0), NodeId(u32::MAX))
+    pub(super) fn all_changed_logs(&self) -> impl Iterator<Item = (NodeId, &Arc<WriterLog>)> {
+        self.changes.logs.range(ALL_WRITERS)
     }
 
-    /// Returns the [changed logs](Self::changed_logs) that don't share an allocation with `other`'s. Nodes in
-    /// the same process share most of theirs.
-    pub(crate) fn unshared_logs<'a>(
-        &'a self,
-        other: &Self,
-        first: NodeId,
-        end: NodeId,
-    ) -> impl Iterator<Item = (NodeId, &'a Arc<WriterLog>)> {
-        let mut others = other.changed_logs(first, end);
-        let mut next = others.next();
-        self.changed_logs(first, end).filter(move |&(writer, log)| {
-            while let Some((other_writer, other_log)) = next
-                && other_writer <= writer
-            {
-                next = others.next();
-                if other_writer == writer {
-                    return !Arc::ptr_eq(log, other_log);
-                }
+    /// Returns the writers of all [changed logs](Self::changed_logs), in no particular order.
+    pub(crate) fn changed_writers(&self) -> impl Iterator<Item = NodeId> {
+        self.changes.logs.writers()
+    }
+
+    /// Returns `(writer, our version, their version)` wherever they differ, in writer order. Both must have the same
+    /// warm boot.
+    pub(crate) fn compare_versions(&self, other: &Self, writers: Range<NodeId>) -> Vec<(NodeId, u64, u64)> {
+        let writers = self.changes.logs.differences(&other.changes.logs, writers).into_iter();
+        let versions = writers.map(|writer| (writer, self.version(writer), other.version(writer)));
+        versions.filter(|(_, ours, theirs)| ours != theirs).collect()
+    }
+
+    /// Returns the changed logs of `writers` that may be news to `receiver`, each with the writes that may be. Both
+    /// must have the same warm boot.
+    pub(super) fn unshared_logs(
+        &self,
+        receiver: &Self,
+        writers: Range<NodeId>,
+    ) -> impl Iterator<Item = (&Arc<WriterLog>, &[Entry])> {
+        let ours = &self.changes.logs;
+        let theirs = &receiver.changes.logs;
+        let shares_history = ours.shares_history_with(theirs);
+
+        ours.differences(theirs, writers).into_iter().filter_map(move |writer| {
+            // Most logs are one write apart.
+            let is_next = |earlier: &ChangedLogs, later: &ChangedLogs| {
+                let steps = earlier.place(writer, true).zip(later.step(writer));
+                shares_history && steps.is_some_and(|(from, step)| step.follows(from))
+            };
+            if is_next(theirs, ours) {
+                return ours.step(writer).map(|step| (&step.log, step.last_write.as_slice()));
             }
-            true
+
+            let log = ours.get(writer).filter(|_| !is_next(ours, theirs))?;
+            theirs.get(writer).is_none_or(|other| !Arc::ptr_eq(log, other)).then(|| (log, &log[..]))
         })
     }
 
@@ -177,20 +311,4 @@ impl Snapshot {
             self.all_changed_logs().map(|(writer, log)| (writer, Cow::Borrowed(log.decoded()))).collect();
         StoredState { boot: self.boot.as_ref().map(|boot| &boot.warm), logs }
     }
-}
-
-/// Merges two sequences sorted by writer, preferring `changed` where both have an entry.
-fn overlay<T>(
-    boot: impl Iterator<Item = (NodeId, T)>,
-    changed: impl Iterator<Item = (NodeId, T)>,
-) -> impl Iterator<Item = (NodeId, T)> {
-    let mut boot = boot.peekable();
-    let mut changed = changed.peekable();
-    std::iter::from_fn(move || {
-        let Some(&(next_changed, _)) = changed.peek() else { return boot.next() };
-        boot.next_if(|(writer, _)| *writer < next_changed).or_else(|| {
-            boot.next_if(|(writer, _)| *writer == next_changed);
-            changed.next()
-        })
-    })
 }

@@ -49,7 +49,7 @@ enum Source {
 }
 
 impl Snapshot {
-    /// Paginates the state, in time proportional to the number of pages and changed logs.
+    /// Paginates the state, in time proportional to the number of pages.
     ///
     /// `estimate_seed` selects the [`PageEstimate`] and should vary between transfers. It doesn't affect the
     /// pages' contents.
@@ -96,18 +96,8 @@ impl Snapshot {
         let boot = self.boot().map_or(&alone[..], |boot| boot.pages());
 
         let mut ranges = Vec::with_capacity(boot.len());
-        let mut changed = self.all_changed_logs().peekable();
-        for page in boot {
-            let mut changed_logs = 0;
-            let mut grown = 0;
-            let mut shrunk = 0;
-            while let Some((writer, log)) = changed.next_if(|(writer, _)| *writer < page.end) {
-                changed_logs += 1;
-                grown += log.bytes_max();
-                shrunk += self.boot().map_or(0, |boot| boot.log_bytes_max(writer));
-            }
-
-            let bytes_max = page.bytes_max + grown - shrunk;
+        for (page, changes) in boot.iter().zip(&self.page_totals().pages) {
+            let bytes_max = page.bytes_max + changes.added_bytes - changes.removed_bytes;
             let from = start_of(page.first);
             let to = start_of(page.end);
 
@@ -117,8 +107,8 @@ impl Snapshot {
                     from,
                     to,
                     bytes_max,
-                    needs_estimate: changed_logs > FEW_CHANGED_LOGS,
-                    changed_bytes: Some(grown + shrunk),
+                    needs_estimate: changes.changed_logs as usize > FEW_CHANGED_LOGS,
+                    changed_bytes: Some(changes.added_bytes + changes.removed_bytes),
                 }),
                 _ => self.divide(from, to, &mut ranges),
             }
@@ -220,40 +210,35 @@ impl StatePage {
         matches!(&self.0, Source::Shared { state: theirs, .. } if theirs.shares_warm_boot_with(state))
     }
 
-    /// Returns the changed logs that `receiver` doesn't share, each with the slice that falls in this page.
+    /// Returns the changed logs that may be news to `receiver`, each with the writes in this page that may be.
     pub(crate) fn unshared_logs(&self, receiver: &Snapshot) -> Vec<(&Arc<WriterLog>, &[Entry])> {
         let Source::Shared { state, from, to, .. } = &self.0 else { return Vec::new() };
-        let logs = state.unshared_logs(receiver, from.writer, end_of(*to));
-        logs.map(|(_, log)| (log, clipped(log, *from, *to))).collect()
+        let logs = state.unshared_logs(receiver, from.writer..end_of(*to));
+        logs.map(|(log, entries)| (log, clipped(entries, *from, *to))).collect()
     }
 
-    /// Returns the encoded size, usually in time proportional to the number of changed logs.
+    /// Returns the encoded size, usually without reading any log.
     pub(crate) fn bytes(&self, id_encoding: IdEncoding) -> usize {
-        self.bytes_from_changes(id_encoding).unwrap_or_else(|| self.bytes_one_by_one(id_encoding))
+        self.bytes_from_totals(id_encoding).unwrap_or_else(|| self.bytes_one_by_one(id_encoding))
     }
 
-    fn bytes_from_changes(&self, id_encoding: IdEncoding) -> Option<usize> {
-        let Source::Shared { state, from, to, .. } = &self.0 else { return None };
-        let boot = state.boot()?;
-        let pages = self.boot_pages()?;
-        let has_contexts = pages.iter().any(|page| page.bytes != page.bytes_max);
+    fn bytes_from_totals(&self, id_encoding: IdEncoding) -> Option<usize> {
+        let Source::Shared { state, from, .. } = &self.0 else { return None };
+        let changes = &state.page_totals().pages[state.boot()?.page_of(from.writer)..];
 
-        let mut bytes = pages
-            .iter()
-            .map(|page| Some(page.bytes + page.member_id_bytes(id_encoding)?))
-            .sum::<Option<usize>>()?;
-        for (writer, new) in state.changed_logs(from.writer, to.writer) {
-            bytes += new.context_id_bytes(id_encoding) + new.bytes();
+        let mut bytes = 0;
+        for (page, changes) in self.boot_pages()?.iter().zip(changes) {
+            bytes += page.bytes + page.member_id_bytes(id_encoding)?;
+            if changes.irregular_logs == 0 {
+                bytes = bytes + changes.added_bytes - changes.removed_bytes;
+                continue;
+            }
 
-            // Usually neither log mentions other members, so we can avoid reading the old one.
-            let old_bytes = boot.log_bytes_max(writer);
-            if has_contexts || old_bytes == 0 || new.is_empty() {
+            for (writer, new) in state.changed_logs(page.first, page.end) {
                 let old = state.warm_boot_log(writer);
-                bytes += writer_bytes(id_encoding, new);
+                bytes += writer_bytes(id_encoding, new) + new.context_id_bytes(id_encoding) + new.bytes();
                 bytes -=
                     writer_bytes(id_encoding, old) + context_id_bytes(id_encoding, old) + writes_bytes(old);
-            } else {
-                bytes -= old_bytes;
             }
         }
         Some(bytes)
@@ -285,7 +270,7 @@ impl StatePage {
     ) -> MessageSizes {
         let Source::Shared { state, from, to, .. } = &self.0 else { return measure(self) };
         let at_boot = |from, to| {
-            let state = state.boot().cloned().map(Snapshot::from_boot).unwrap_or_default();
+            let state = Snapshot::new(state.boot().cloned(), None);
             measure(&Self(Source::Shared { state, from, to, bytes_max: 0, estimate: None }))
         };
         let Some(pages) = self.boot_pages() else { return at_boot(*from, *to) };
@@ -333,7 +318,7 @@ impl StatePage {
 #[derive(Debug)]
 pub(crate) struct WarmBootPage {
     first: NodeId,
-    end: NodeId,
+    pub(super) end: NodeId,
     /// Size excluding all member IDs.
     bytes: usize,
     /// Maximum size, including the IDs in causal contexts but not writer IDs.

@@ -10,15 +10,15 @@ use std::{
     sync::{Mutex, PoisonError},
 };
 
-use rumormill_protocol::{NodeId, WarmBoot, varint_len};
+use rumormill_protocol::{NodeId, WarmBoot};
 
-use super::Snapshot;
+use super::{Snapshot, totals::DigestPart, writer_table::ALL_WRITERS};
 use crate::{
     util::{
         limits::{COUNTER_BITS, MAX_DIGEST_ENTRIES},
         mix2,
     },
-    wire::{IdEncoding, encode_writer_ranges},
+    wire::IdEncoding,
 };
 
 /// Number of random states averaged to estimate a compressed size.
@@ -30,8 +30,6 @@ const MAX_EXACT_WRITERS: usize = 1_024;
 /// Digests are also compressed exactly if more than one in this many writers has changed, because scanning
 /// the changes would take about as long as zstd.
 const EXACT_FROM_ONE_IN: usize = 4;
-
-const ALL_WRITERS: Range<NodeId> = NodeId(0)..NodeId(u32::MAX);
 
 /// A version vector, sorted by writer. A decoded list keeps its wire order.
 #[derive(Clone)]
@@ -47,25 +45,18 @@ enum Source {
 impl VersionList {
     /// Splits a state's digest where that of its warm boot is split, unless new writers would overfill a part.
     pub(crate) fn shared_parts(state: &Snapshot) -> Option<Vec<(Range<NodeId>, Self)>> {
-        let at_boot = state.boot().map_or(&[][..], |boot| boot.digest());
-        let share = |part: u32| {
-            let Range { start, end } = writers_of(state, part);
-            let room = MAX_DIGEST_ENTRIES as usize
-                - at_boot.get(part as usize).map_or(0, |part| part.versions.len());
-            let is_new = |writer| state.boot_summary(writer).is_none_or(|log| log.version == 0);
-            let mut added = state.changed_logs(start, end).filter(|(writer, _)| is_new(*writer));
-
-            let fits = added.size_hint().1.is_some_and(|most| most <= room) || added.nth(room).is_none();
-            fits.then(|| (start..end, Self(Source::Shared(state.clone(), part))))
-        };
-        (0..at_boot.len().max(1) as u32).map(share).collect()
+        let parts = (0..).zip(&state.digest_totals().parts).map(|(number, part)| {
+            let fits = part.count <= MAX_DIGEST_ENTRIES as usize;
+            fits.then(|| (part.writers.clone(), Self(Source::Shared(state.clone(), number))))
+        });
+        parts.collect()
     }
 
     /// Returns the `(writer, version)` pairs.
     pub fn pairs(&self) -> Cow<'_, [(NodeId, u64)]> {
         match &self.0 {
             Source::Shared(state, part) => {
-                let Range { start, end } = writers_of(state, *part);
+                let Range { start, end } = totals_of(state, *part).writers;
                 state.version_vector(start, end).into()
             }
             Source::Listed(versions) => versions.into(),
@@ -74,10 +65,7 @@ impl VersionList {
 
     pub(crate) fn is_empty(&self) -> bool {
         match &self.0 {
-            Source::Shared(state, part) => {
-                let Range { start, end } = writers_of(state, *part);
-                state.logs(start, end).next().is_none()
-            }
+            Source::Shared(state, part) => totals_of(state, *part).count == 0,
             Source::Listed(versions) => versions.is_empty(),
         }
     }
@@ -94,12 +82,10 @@ impl VersionList {
         }
     }
 
-    /// Returns the encoded size, if it can be derived from the changes since the warm boot.
+    /// Returns the encoded size, if the state's totals give it.
     pub(crate) fn bytes(&self, id_encoding: IdEncoding) -> Option<usize> {
-        let (start, changes) = self.changes(id_encoding)?;
-        let grown: usize = changes.iter().map(|change| varint_len(change.now)).sum();
-        let shrunk: usize = changes.iter().map(|change| varint_len(change.before)).sum();
-        Some(start.bytes + grown - shrunk)
+        let Source::Shared(state, part) = &self.0 else { return None };
+        Some(totals_of(state, *part).bytes(id_encoding))
     }
 
     /// Estimates the compressed message size by averaging over random states with the same [`Activity`].
@@ -111,7 +97,7 @@ impl VersionList {
         compressed_length: impl Fn(Self) -> usize,
     ) -> Option<usize> {
         let (start, changes) = self.changes(id_encoding)?;
-        if start.writers == ALL_WRITERS && start.versions.len() <= MAX_EXACT_WRITERS
+        if start.totals.writers == ALL_WRITERS && start.versions.len() <= MAX_EXACT_WRITERS
             || changes.len() > start.versions.len() / EXACT_FROM_ONE_IN
         {
             return None;
@@ -147,13 +133,10 @@ impl VersionList {
             return None;
         }
 
-        let logs = state.changed_logs(start.writers.start, start.writers.end);
+        let logs = state.changed_logs(start.totals.writers.start, start.totals.writers.end);
         let mut changes = Vec::with_capacity(logs.size_hint().1.unwrap_or(0));
         for (writer, log) in logs {
-            let change = VersionChange {
-                before: state.boot_summary(writer).map_or(0, |log| log.version),
-                now: log.version(),
-            };
+            let change = VersionChange { before: state.boot_summary(writer).version, now: log.version() };
             if change.before == 0 || change.now < change.before {
                 return None;
             }
@@ -164,8 +147,8 @@ impl VersionList {
     }
 }
 
-fn writers_of(state: &Snapshot, part: u32) -> Range<NodeId> {
-    state.boot().map_or(ALL_WRITERS, |boot| boot.digest()[part as usize].writers.clone())
+fn totals_of(state: &Snapshot, part: u32) -> &DigestPart {
+    &state.digest_totals().parts[part as usize]
 }
 
 /// Splits sorted versions into at least one message-sized part, each with the writers that it covers.
@@ -217,7 +200,7 @@ impl fmt::Debug for VersionList {
 /// One part of a warm boot's digest.
 #[derive(Debug)]
 pub(crate) struct WarmBootVersions {
-    writers: Range<NodeId>,
+    pub(super) totals: DigestPart,
     versions: Vec<(NodeId, u64)>,
     lowest_version: u64,
     /// The number of writers whose version differs from that of the previous writer.
@@ -225,8 +208,6 @@ pub(crate) struct WarmBootVersions {
     initial_count: u32,
     /// Whether all writers belong to the initial member list.
     are_initial_members: bool,
-    /// Encoded size when writers are identified by index.
-    bytes: usize,
     /// Cached estimates, of which there are at most a few thousand.
     compressed_bytes: Mutex<BTreeMap<Activity, usize>>,
 }
@@ -244,20 +225,16 @@ impl WarmBootVersions {
     }
 
     fn new(writers: Range<NodeId>, versions: Vec<(NodeId, u64)>, initial_count: u32) -> Self {
-        let numbers = encode_writer_ranges(writers.start.0, &versions)
-            .chain(versions.iter().map(|(_, version)| *version));
-        let bytes = varint_len(versions.len() as u64) + numbers.map(varint_len).sum::<usize>();
         let lowest_version = versions.iter().map(|(_, version)| *version).min().unwrap_or(0);
         let version_transitions = versions.windows(2).filter(|pair| pair[0].1 != pair[1].1).count();
 
         Self {
-            writers,
+            totals: DigestPart::new(writers, &versions),
             version_transitions,
             are_initial_members: versions.last().is_none_or(|(writer, _)| writer.0 < initial_count),
             versions,
             lowest_version,
             initial_count,
-            bytes,
             compressed_bytes: Mutex::default(),
         }
     }

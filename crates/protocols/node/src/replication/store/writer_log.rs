@@ -34,6 +34,29 @@ pub(crate) struct WriterLog {
     pub(super) successor: Successor,
 }
 
+/// What a node needs to know about a log to keep its totals, without reading the writes.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct LogSummary {
+    /// The counter of the last write, or 0 for an empty log.
+    pub(super) version: u64,
+    pub(super) state_hash: u64,
+    /// Maximum encoded size, excluding the writer's ID.
+    pub(super) bytes_max: usize,
+    /// Whether any write has a causal context. Otherwise, `bytes_max` is exact.
+    pub(super) has_contexts: bool,
+}
+
+impl LogSummary {
+    pub(super) fn of(log: &[Entry]) -> Self {
+        Self {
+            version: log.last().map_or(0, |entry| entry.dot.counter),
+            state_hash: writes_hash(log),
+            bytes_max: writes_bytes_max(log),
+            has_contexts: mentions(log) > 0,
+        }
+    }
+}
+
 /// The log that another node in this process got by applying one more write, for others to reuse.
 #[derive(Debug, Default)]
 pub(super) struct Successor(Mutex<Weak<WriterLog>>);
@@ -151,10 +174,6 @@ impl WriterLog {
         self.len
     }
 
-    pub(crate) const fn is_empty(&self) -> bool {
-        self.len == 0
-    }
-
     pub(crate) fn last(&self) -> Option<&Entry> {
         self.view().iter().next_back()
     }
@@ -164,9 +183,14 @@ impl WriterLog {
         self.bytes
     }
 
-    /// Maximum encoded size, excluding the writer's ID.
-    pub(crate) const fn bytes_max(&self) -> usize {
-        self.bytes + self.mentions * FULL_ID_BYTES
+    #[inline]
+    pub(super) const fn summary(&self) -> LogSummary {
+        LogSummary {
+            version: self.version,
+            state_hash: self.hash,
+            bytes_max: self.bytes + self.mentions * FULL_ID_BYTES,
+            has_contexts: self.mentions > 0,
+        }
     }
 
     /// Encoded size of the member IDs in causal contexts.

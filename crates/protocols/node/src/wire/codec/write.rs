@@ -4,6 +4,7 @@ use rumormill_protocol::{Dot, Entry, NodeId, Sink, Status, put_address, put_byte
 
 use crate::wire::{
     Body, Digest, IdEncoding, StateChecksum, Update, encode_writer_ranges, id_encoding::key_header,
+    writer_ranges,
 };
 
 pub(super) struct Writer<'a, S> {
@@ -165,7 +166,7 @@ impl<S: Sink> Writer<'_, S> {
         };
 
         self.put_number(by_index as u64);
-        for number in encode_writer_ranges(first, &versions[..by_index]) {
+        for number in encode_writer_ranges(first, writer_ranges(&versions[..by_index])) {
             self.put_number(number);
         }
         for &(_, version) in &versions[..by_index] {
