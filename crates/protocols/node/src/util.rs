@@ -1,6 +1,7 @@
 //! Small data structures, hashes and limits used throughout the crate.
 
 mod hash;
+mod latest_counters;
 pub(crate) mod limits;
 mod member_map;
 mod peer_map;
@@ -9,6 +10,7 @@ mod token_bucket;
 use rumormill_protocol::Time;
 
 pub(crate) use hash::{mix_bytes, mix2, write_hash, writes_hash};
+pub(crate) use latest_counters::LatestCounters;
 pub(crate) use member_map::MemberMap;
 pub(crate) use peer_map::PeerMap;
 pub(crate) use token_bucket::TokenBucket;

@@ -5,7 +5,10 @@ use std::{collections::VecDeque, ops::Range};
 use rumormill_protocol::{Dot, NodeId};
 
 use super::store::generation_of;
-use crate::{node::LinkSet, util::limits::COUNTER_BITS};
+use crate::{
+    node::LinkSet,
+    util::{LatestCounters, limits::COUNTER_BITS},
+};
 
 /// Maximum log length. A neighbor that falls further behind has to resync with a digest.
 pub(super) const CAPACITY: usize = 8192;
@@ -71,25 +74,24 @@ impl AppliedLog {
         }
     }
 
-    /// Records that the peer on `source` has everything up to each of `dots`, which must be sorted. Only
-    /// scans the log from the peer's `position`.
-    pub(crate) fn record_peer_has(&mut self, dots: &[Dot], source: LinkSet, position: Option<u64>) {
-        // Most writes in the log are by other writers, and a bitmap rules those out faster than a search.
-        let mut writers = [0_u64; 32];
-        let word = |dot: &Dot| dot.writer.index() / 64 % 32;
-        let mask = |dot: &Dot| 1 << (dot.writer.0 % 64);
-        for dot in dots {
-            writers[word(dot)] |= mask(dot);
+    /// Records that the peer on `source` has everything up to each of `dots`. Only scans the log from the peer's
+    /// `position`.
+    pub(crate) fn record_peer_has(
+        &mut self,
+        dots: impl Iterator<Item = Dot>,
+        source: LinkSet,
+        position: Option<u64>,
+    ) {
+        let start = position.unwrap_or(self.end().saturating_sub(LOOK_BACK as u64));
+        if start >= self.end() {
+            return;
         }
 
-        let start = position.unwrap_or(self.end().saturating_sub(LOOK_BACK as u64));
-        let (unknown, bit) = self.unknown_to(source, start..self.end());
-        for (known, links) in unknown.filter(|(known, _)| writers[word(known)] & mask(known) != 0) {
-            let next = dots.get(dots.partition_point(|dot| *dot < known));
-            if next.is_some_and(|dot| dot.writer == known.writer) {
-                *links |= bit;
-            }
-        }
+        LatestCounters::with(|theirs| {
+            dots.for_each(|dot| theirs.add(dot));
+            let (unknown, bit) = self.unknown_to(source, start..self.end());
+            unknown.for_each(|(dot, links)| *links |= bit * u16::from(dot.counter <= theirs.get(dot.writer)));
+        });
     }
 
     /// Marks the writes at `positions` as sent to `reader`, and visits those that it didn't have yet.

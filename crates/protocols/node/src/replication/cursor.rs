@@ -9,7 +9,7 @@ use std::{ops::Range, time::Duration};
 use rumormill_protocol::{Channel, Dot, Entry, MessageCategory, NodeId, Time};
 
 use super::{HelloOutcome, Replica, applied_log::CAPACITY};
-use crate::{node::Context, wire::Body};
+use crate::{node::Context, util::LatestCounters, wire::Body};
 
 /// Maximum number of unconnected peers that can have a sync pending.
 const MAX_SYNC_PENDING: usize = 64;
@@ -128,8 +128,8 @@ impl Replica {
         }
     }
 
-    /// Records that `peer` has everything up to the sorted `dots`, so we don't send or announce those writes.
-    pub(super) fn record_peer_has(&mut self, cx: &Context, peer: NodeId, dots: &[Dot]) {
+    /// Records that `peer` has everything up to `dots`, so we don't send or announce those writes.
+    pub(super) fn record_peer_has(&mut self, cx: &Context, peer: NodeId, dots: impl Iterator<Item = Dot>) {
         let position = self.cursors.get(peer).and_then(|cursor| cursor.position);
         self.log.record_peer_has(dots, cx.links.bit(peer), position);
     }
@@ -138,9 +138,7 @@ impl Replica {
     /// because their cursors fall far behind between exchanges.
     pub(super) fn record_exchanged(&mut self, cx: &Context, peer: NodeId, entries: &[Entry]) {
         if self.is_periodic {
-            let mut dots: Vec<Dot> = entries.iter().map(|entry| entry.dot).collect();
-            dots.sort_unstable();
-            self.record_peer_has(cx, peer, &dots);
+            self.record_peer_has(cx, peer, entries.iter().map(|entry| entry.dot));
         }
     }
 
@@ -181,15 +179,9 @@ impl Replica {
     pub(crate) fn take_unannounced(&mut self, cx: &Context, to: NodeId, end: u64) -> Vec<Dot> {
         let Some(start) = self.advance(cx, to, end) else { return Vec::new() };
         let mut dots = Vec::with_capacity((end - start).min(CAPACITY as u64) as usize);
-        self.log.deliver_to(start..end, cx.links.bit(to), |dot| dots.push(dot));
-
-        dots.sort_unstable_by_key(|dot| dot.writer);
-        dots.dedup_by(|dot, kept| {
-            let is_repeated = dot.writer == kept.writer;
-            if is_repeated {
-                kept.counter = kept.counter.max(dot.counter);
-            }
-            is_repeated
+        LatestCounters::with(|latest| {
+            self.log.deliver_to(start..end, cx.links.bit(to), |dot| latest.add(dot));
+            latest.drain(|dot| dots.push(dot));
         });
         dots
     }

@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use rumormill_protocol::{Dot, NodeId, Time};
+use rustc_hash::FxHashMap;
 use smallvec::SmallVec;
 
 use crate::util::limits::MAX_DIGEST_ENTRIES;
@@ -25,7 +26,7 @@ const MAX_RESPONSE_TIMEOUT: Duration = Duration::from_secs(60);
 /// Announced writes that we haven't received, by writer.
 #[derive(Debug, Default)]
 pub(crate) struct MissingWrites {
-    by_writer: BTreeMap<NodeId, Writes>,
+    by_writer: FxHashMap<NodeId, Writes>,
     next: Option<Time>,
     /// Peak delay from an announcement to the pushed write, as measured at `lateness_at`.
     lateness: Duration,
@@ -130,6 +131,7 @@ impl MissingWrites {
             self.by_writer.remove(&last.writer);
             if self.by_writer.is_empty() {
                 self.next = None;
+                self.by_writer.shrink_to_fit();
             }
         } else if matches!(writes.state, RequestState::Requested(source) if source.counter <= last.counter) {
             writes.state = RequestState::Announced;
@@ -214,6 +216,7 @@ impl MissingWrites {
             true
         });
 
+        requests.values_mut().for_each(|writers| writers.sort_unstable());
         self.next = self.by_writer.values().map(|writes| writes.check_at).min();
         requests
     }

@@ -19,7 +19,7 @@ use crate::{
 impl Replication {
     /// Handles a peer's announcement of writes.
     pub(crate) fn handle_ihave(&mut self, cx: &mut Context, from: NodeId, dots: &[Dot]) {
-        self.replica.record_peer_has(cx, from, dots);
+        self.replica.record_peer_has(cx, from, dots.iter().copied());
         self.replica.dequeue(from, dots);
 
         let delay = self.strategy.repair_timeouts(&self.replica, cx).before_request;

@@ -1,8 +1,9 @@
 //! The per-peer queue of unsent writes.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 use rumormill_protocol::{Dot, Entry, NodeId};
+use rustc_hash::FxHashMap;
 
 use crate::{
     replication::{
@@ -17,7 +18,7 @@ use crate::{
 const TURN_BYTES: usize = 512;
 
 /// Maximum capacity retained by an empty queue, so that a burst doesn't pin memory.
-const RETAINED_CAPACITY: usize = 32;
+const RETAINED_CAPACITY: usize = 7;
 
 /// Writes queued for one peer.
 ///
@@ -27,7 +28,7 @@ const RETAINED_CAPACITY: usize = 32;
 pub(super) struct Backlog {
     /// The writers in the order in which they are served.
     order: VecDeque<NodeId>,
-    pending: BTreeMap<NodeId, Pending>,
+    pending: FxHashMap<NodeId, Pending>,
     /// The number of writers with [`QueueReason::Repair`].
     repairs: usize,
     /// Whether we still have to tell the peer that it has caught up.
@@ -89,6 +90,7 @@ impl Backlog {
         });
 
         self.order.retain(|writer| self.pending.contains_key(writer));
+        writers.sort_unstable();
         writers
     }
 
@@ -142,6 +144,7 @@ impl Backlog {
 
             if self.order.is_empty() {
                 self.order.shrink_to(RETAINED_CAPACITY);
+                self.pending.shrink_to(RETAINED_CAPACITY);
             }
             return Some((body, batch.bytes));
         }
