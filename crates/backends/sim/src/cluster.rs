@@ -18,7 +18,7 @@ use rumormill_results::MachineUsage;
 
 use crate::{
     fingerprint::EventHasher,
-    message::{MessageNode, Template},
+    message::{CompressionSampler, MessageNode, Template},
     node::SimNode,
     shard::{Shard, merge_by_node_id},
     simulated::SimTransport,
@@ -133,6 +133,25 @@ impl<M: SimTransport> SimCluster<M> {
         }
     }
 
+    /// Processes all events up to and including `until`.
+    fn run_through(&mut self, until: Time) {
+        let end = Time(until.nanos().saturating_add(1));
+        if let [shard] = &mut self.shards[..] {
+            shard.run_until(end);
+        } else if self.contention.as_ref().is_some_and(ContentionDetector::prefers_one_thread) {
+            windows::run_serially(&mut self.shards, self.now, end, self.lookahead);
+        } else {
+            let started_at = Instant::now();
+            let ThreadTimes { waited, helper_cpu_time } =
+                windows::run_in_parallel(&mut self.shards, self.now, end, self.lookahead);
+            self.helper_cpu_time += helper_cpu_time;
+            if let Some(contention) = &mut self.contention {
+                contention.record(self.shards.len(), started_at.elapsed(), waited);
+            }
+        }
+        self.now = self.now.max(until);
+    }
+
     /// Runs a function on all shards in parallel, and returns the results in order.
     fn map_shards<T: Send>(&mut self, task: impl Fn(&mut Shard<M>) -> T + Sync) -> Vec<T> {
         let (results, cpu_time) = for_each_shard_in_parallel(&mut self.shards, |_, shard| task(shard));
@@ -200,21 +219,13 @@ impl<M: SimTransport> Cluster for SimCluster<M> {
     }
 
     fn advance_to(&mut self, until: Time) -> Result<(), Error> {
-        let end = Time(until.nanos().saturating_add(1));
-        if let [shard] = &mut self.shards[..] {
-            shard.run_until(end);
-        } else if self.contention.as_ref().is_some_and(ContentionDetector::prefers_one_thread) {
-            windows::run_serially(&mut self.shards, self.now, end, self.lookahead);
-        } else {
-            let started_at = Instant::now();
-            let ThreadTimes { waited, helper_cpu_time } =
-                windows::run_in_parallel(&mut self.shards, self.now, end, self.lookahead);
-            self.helper_cpu_time += helper_cpu_time;
-            if let Some(contention) = &mut self.contention {
-                contention.record(self.shards.len(), started_at.elapsed(), waited);
-            }
+        while M::compression_sampler(&self.template).is_some()
+            && CompressionSampler::next_update(self.now) <= until
+        {
+            self.run_through(CompressionSampler::next_update(self.now));
+            M::compression_sampler(&self.template).inspect(|sampler| sampler.update());
         }
-        self.now = self.now.max(until);
+        self.run_through(until);
 
         if let Some(why) = self.external_runtime.as_ref().and_then(|runtime| runtime.failure()) {
             return Err(why);

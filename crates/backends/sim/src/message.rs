@@ -2,6 +2,7 @@
 //!
 //! Messages sent to the same peer at the same time travel as a single event, called a flight.
 
+mod compression;
 mod connection_state;
 mod connections;
 mod cost;
@@ -9,5 +10,6 @@ mod flight;
 mod node;
 mod sending;
 
+pub(crate) use compression::CompressionSampler;
 pub(crate) use node::MessageNode;
 pub use node::Template;

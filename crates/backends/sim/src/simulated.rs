@@ -10,6 +10,7 @@ use crate::{
     blocked::HeldPackets,
     cpu::Cpu,
     elided::{ElidedCounters, ElidedPackets},
+    message::CompressionSampler,
 };
 
 /// A [`NodeGeneration`] on the simulated network. Each kind of node defines its own type of packet.
@@ -62,6 +63,11 @@ pub(crate) trait SimTransport: NodeGeneration<Template: Sync + Send> + Send {
 
     /// The shared counters for elided packets, or `None` if every packet is delivered.
     fn elided_counters(_template: &Self::Template) -> Option<&ElidedCounters> {
+        None
+    }
+
+    /// The cluster's estimates of compressed sizes, unless it compresses every message.
+    fn compression_sampler(_template: &Self::Template) -> Option<&CompressionSampler> {
         None
     }
 

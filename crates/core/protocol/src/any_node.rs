@@ -3,8 +3,8 @@
 use std::{any::Any, fmt, sync::Arc};
 
 use crate::{
-    Command, ConnectionEvent, DecodeError, ExternalRuntime, MessageSizes, NodeId, NodeSet, Output, Protocol,
-    StartParams, Time, Transport, View, Wire,
+    Command, Compressible, ConnectionEvent, DecodeError, ExternalRuntime, MessageSizes, NodeId, NodeSet,
+    Output, Protocol, StartParams, Time, Transport, View, Wire,
 };
 
 /// A boxed, type-erased message.
@@ -14,6 +14,9 @@ pub type BoxedMessage = Box<dyn AnyMessage>;
 pub trait AnyMessage: Any + Send {
     /// See [`Wire::sizes`].
     fn sizes(&self) -> MessageSizes;
+
+    /// See [`Wire::compressible`].
+    fn compressible(&self) -> Option<Compressible>;
 
     /// See [`Wire::encode`].
     fn encode(&self, out: &mut Vec<u8>) -> MessageSizes;
@@ -25,6 +28,10 @@ pub trait AnyMessage: Any + Send {
 impl<M: Wire + Clone + Send + 'static> AnyMessage for M {
     fn sizes(&self) -> MessageSizes {
         Wire::sizes(self)
+    }
+
+    fn compressible(&self) -> Option<Compressible> {
+        Wire::compressible(self)
     }
 
     fn encode(&self, out: &mut Vec<u8>) -> MessageSizes {

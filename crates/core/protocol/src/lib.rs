@@ -57,6 +57,6 @@ pub use subject::{Features, Observations, Subject, SubjectKind};
 pub use time::Time;
 pub use view::{Counter, KeyExpiry, QueueStats, Status, StoredState, View};
 pub use wire::{
-    DecodeError, Length, MAX_MESSAGE_BYTES, MessageSizes, Reader, Sink, Wire, length, put_address, put_bytes,
-    put_varint, varint_len,
+    Compressible, DecodeError, Length, MAX_MESSAGE_BYTES, MessageSizes, Reader, Sink, Wire, length,
+    put_address, put_bytes, put_varint, varint_len,
 };

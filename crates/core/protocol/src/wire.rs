@@ -21,6 +21,13 @@ pub trait Wire: Sized {
         self.encode(&mut Vec::new())
     }
 
+    /// Describes a message that is slow to compress, and that compresses much like others of its kind and size.
+    ///
+    /// A large simulation then calls [`sizes`](Self::sizes) for only a sample of such messages.
+    fn compressible(&self) -> Option<Compressible> {
+        None
+    }
+
     /// Decodes an untrusted message.
     ///
     /// Implementations must not panic, and their memory use must be at most proportional to the uncompressed
@@ -38,6 +45,15 @@ pub struct MessageSizes {
     pub payload: usize,
     /// Bytes after compression, as given to the transport. At most one byte more than `payload`.
     pub compressed: usize,
+}
+
+/// A message before compression.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Compressible {
+    /// A number that the protocol chooses for messages with similar contents.
+    pub kind: u8,
+    /// See [`MessageSizes::payload`].
+    pub payload: usize,
 }
 
 /// Why a message could not be decoded. Malformed messages are counted and dropped.

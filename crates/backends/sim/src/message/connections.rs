@@ -2,7 +2,7 @@
 
 use rumormill_net::{CloseReason, PoolAction};
 use rumormill_protocol::{
-    BoxedMessage, Channel, ConnectionEvent, MessageCategory, MessageSizes, NodeId, Output, Time,
+    BoxedMessage, Channel, ConnectionEvent, MessageCategory, MessageSizes, NodeId, Output, Time, mix,
 };
 
 use super::{connection_state::ConnectionState, cost, node::MessageNode};
@@ -59,7 +59,7 @@ impl MessageNode {
                 Output::Send { to, channel, category, message } => {
                     assert!(to != self.me, "a protocol must not send to itself");
 
-                    let sizes = message.sizes();
+                    let sizes = self.sizes(now, &message);
                     self.check_declared_size(&message, sizes.payload);
                     let queued = OutgoingMessage { channel, category, sizes, message };
                     match self.links.use_connection(now, to) {
@@ -101,6 +101,12 @@ impl MessageNode {
             self.dirty.push(connection_id);
         }
         conn.outgoing.push(message);
+    }
+
+    #[inline]
+    fn sizes(&self, now: Time, message: &BoxedMessage) -> MessageSizes {
+        let Some(sampler) = &self.model.compression else { return message.sizes() };
+        sampler.sizes(message.as_ref(), mix(mix(now.nanos() ^ self.messages << 40) ^ u64::from(self.me.0)))
     }
 
     /// Encodes a sample of messages to verify their declared size.

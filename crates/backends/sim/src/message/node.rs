@@ -15,6 +15,7 @@ use rumormill_protocol::{
 };
 
 use super::{
+    compression::{CompressionSampler, MAX_EXACT_NODES},
     connection_state::{ConnectionState, ReorderOutcome},
     connections::{ControlPacket, HandshakeState, OutgoingMessage},
     cost::{self, MAX_BACK_OFF, QuicTimeouts},
@@ -57,7 +58,8 @@ impl Template {
         let links = Arc::new(links);
         let network = Arc::new(network);
         let elided_counters = Arc::new(ElidedCounters::new(Arc::clone(&network), address_book.len()));
-        let model = QuicModel { links, idle_timeout, network, elided_counters, timeouts };
+        let compression = (address_book.len() > MAX_EXACT_NODES).then(CompressionSampler::new);
+        let model = QuicModel { links, idle_timeout, network, elided_counters, compression, timeouts };
         Self { seed, make, address_book, model: Arc::new(model) }
     }
 }
@@ -68,6 +70,8 @@ pub(crate) struct QuicModel {
     pub(super) idle_timeout: Duration,
     pub(crate) network: Arc<NetworkConfig>,
     pub(crate) elided_counters: Arc<ElidedCounters>,
+    /// `None` if every message is compressed.
+    pub(super) compression: Option<CompressionSampler>,
     /// A matrix indexed by source and destination zone, or a single entry if there are no zones.
     timeouts: Vec<QuicTimeouts>,
 }
@@ -217,6 +221,10 @@ impl SimTransport for MessageNode {
 
     fn elided_counters(template: &Template) -> Option<&ElidedCounters> {
         Some(&template.model.elided_counters)
+    }
+
+    fn compression_sampler(template: &Template) -> Option<&CompressionSampler> {
+        template.model.compression.as_ref()
     }
 
     fn elided(&mut self) -> Option<&mut ElidedPackets> {

@@ -79,9 +79,7 @@ mod tests {
                     compression: Compression::Zstd,
                     body,
                 };
-                let [estimated, exact] = [message.sizes(), message.encode(&mut Vec::new())];
-                assert_eq!(estimated.payload, exact.payload);
-                assert!(estimated.compressed.abs_diff(exact.compressed) <= exact.compressed / 100);
+                assert_eq!(message.sizes(), message.encode(&mut Vec::new()));
             }
         }
     }

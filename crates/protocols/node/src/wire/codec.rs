@@ -15,7 +15,7 @@ mod sizes;
 mod spec_tests;
 mod write;
 
-use rumormill_protocol::{DecodeError, MAX_MESSAGE_BYTES, MessageSizes, Reader, Wire};
+use rumormill_protocol::{Compressible, DecodeError, MAX_MESSAGE_BYTES, MessageSizes, Reader, Wire};
 
 use self::{
     compression::{compressed, compressed_batch, decompressed},
@@ -58,6 +58,10 @@ impl Wire for Message {
 
     fn sizes(&self) -> MessageSizes {
         sizes::sizes(self)
+    }
+
+    fn compressible(&self) -> Option<Compressible> {
+        sizes::compressible(self)
     }
 
     fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {

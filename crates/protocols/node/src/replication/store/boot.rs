@@ -8,8 +8,7 @@ use std::{
 use rumormill_protocol::{NodeId, WarmBoot, is_multi_writer};
 
 use super::{
-    key_index::WarmBootItems, state_page::WarmBootPage, version_list::WarmBootVersions,
-    writer_log::LogSummary,
+    key_index::WarmBootItems, state_page::WarmBootPage, totals::DigestTotals, writer_log::LogSummary,
 };
 use crate::{
     membership::{MemberState, state_hash},
@@ -36,8 +35,7 @@ pub(crate) struct WarmBootState {
     page_by_writer: OnceLock<Vec<u32>>,
     /// The versions of all writers, indexed by writer.
     versions: OnceLock<Vec<(NodeId, u64)>>,
-    /// The nonzero versions, split into messages.
-    digest: OnceLock<Vec<WarmBootVersions>>,
+    digest: OnceLock<DigestTotals>,
     items: OnceLock<Arc<WarmBootItems>>,
 }
 
@@ -91,8 +89,11 @@ impl WarmBootState {
         self.versions.get_or_init(|| (0..).map(NodeId).zip(self.logs.iter().map(|log| log.version)).collect())
     }
 
-    pub(crate) fn digest(&self) -> &[WarmBootVersions] {
-        self.digest.get_or_init(|| WarmBootVersions::from_warm_boot(&self.warm))
+    pub(super) fn digest(&self) -> &DigestTotals {
+        self.digest.get_or_init(|| {
+            let versions = self.versions().iter().filter(|(_, version)| *version > 0);
+            DigestTotals::new(&Vec::from_iter(versions.copied()))
+        })
     }
 }
 

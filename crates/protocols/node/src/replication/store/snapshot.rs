@@ -137,7 +137,8 @@ impl Snapshot {
 
     pub(super) fn digest_totals(&self) -> &DigestTotals {
         self.changes.digest.get_or_init(|| {
-            let mut totals = DigestTotals::at_boot(self.boot.as_deref());
+            let mut totals =
+                self.boot.as_ref().map_or_else(|| DigestTotals::new(&[]), |boot| boot.digest().clone());
             self.changes_since_boot().for_each(|change| totals.record(change));
             totals
         })

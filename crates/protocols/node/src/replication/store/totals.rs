@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use rumormill_protocol::{NodeId, WIRE_ID_BYTES, varint_len};
 
-use super::{WarmBootState, writer_log::LogSummary, writer_table::ALL_WRITERS};
+use super::{WarmBootState, split_versions, writer_log::LogSummary};
 use crate::wire::{IdEncoding, encode_writer_ranges, writer_ranges};
 
 /// The replacement of one writer's log.
@@ -37,12 +37,11 @@ pub(super) struct DigestPart {
 }
 
 impl DigestTotals {
-    pub(super) fn at_boot(boot: Option<&WarmBootState>) -> Self {
-        let parts = match boot {
-            Some(boot) => boot.digest().iter().map(|part| part.totals.clone()).collect(),
-            None => vec![DigestPart::new(ALL_WRITERS, &[])],
-        };
-        Self { parts }
+    /// Takes the nonzero versions, sorted by writer.
+    pub(super) fn new(versions: &[(NodeId, u64)]) -> Self {
+        Self {
+            parts: split_versions(versions).map(|(writers, part)| DigestPart::new(writers, part)).collect(),
+        }
     }
 
     #[inline]
@@ -64,7 +63,7 @@ impl DigestTotals {
 }
 
 impl DigestPart {
-    pub(super) fn new(writers: Range<NodeId>, versions: &[(NodeId, u64)]) -> Self {
+    fn new(writers: Range<NodeId>, versions: &[(NodeId, u64)]) -> Self {
         Self {
             writers,
             count: versions.len(),

@@ -238,38 +238,6 @@ fn single_write_estimates_are_unbiased() {
     }
 }
 
-/// Samples digests over the course of `writes`. Every `step`th node is a writer, with an average of
-/// `past_writes` before the boot.
-fn digests(nodes: u32, step: u32, past_writes: u32, writes: u32) -> Sums {
-    let random = &mut seeded_rng(5);
-    let writers = nodes / step;
-    let mut versions = vec![8; nodes as usize];
-    for _ in 0..writers * past_writes {
-        versions[(random.random_range(0..writers) * step) as usize] += 1;
-    }
-    let entries = (0..).zip(versions).map(|(writer, version)| entry(writer, version, 0, Vec::new()));
-    let mut store = booted(nodes, entries.collect());
-
-    let mut sums = Sums::default();
-    for write in 0..writes {
-        let writer = NodeId(random.random_range(0..writers) * step);
-        store.write(writer, 0, "k0".into(), [].into()).expect("a new write");
-        if write % (writes / 40) == 0 {
-            let digest = shared_digests(&store).remove(0);
-            sums.add(IdEncoding::Indexed(nodes), Body::Digest(digest));
-        }
-    }
-    sums
-}
-
-#[test]
-fn digest_estimates_are_unbiased() {
-    for (step, past_writes) in [(10, 0), (1, 1), (1, 18), (1, 430), (10, 180), (100, 1_800)] {
-        let sums = digests(2_000, step, past_writes, 600);
-        assert!(sums.error_percent().abs() <= 2.0, "1 writer in {step}, {past_writes} writes: {sums:?}");
-    }
-}
-
 #[test]
 fn batches_of_text_and_of_binary_records_are_compressed() {
     let kinds: [(&str, Values); 3] = [

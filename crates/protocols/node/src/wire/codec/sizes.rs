@@ -1,20 +1,19 @@
 //! Computes message sizes for the simulator, which doesn't need the bytes themselves.
 //!
-//! `payload` is always exact, and so is `compressed` for most messages. Three kinds are too frequent in large
+//! `payload` is always exact, and so is `compressed` for most messages. Two kinds are too frequent in large
 //! clusters to compress every time, so their compressed size is estimated:
 //!
 //! - A message with a single write reuses that write's cached savings, which is accurate to about a byte.
 //! - A bundle, or a state page with many changed logs, uses the compression ratio of a sample or of the warm
 //!   boot (see [`PageEstimate`]). The errors cancel out in aggregate.
-//! - A large digest with few changes uses the mean of similar states, which is within 20% per message.
 //!
 //! Sizes depend only on the message, never on what is cached.
 
 use std::cell::RefCell;
 
-use rumormill_protocol::{Dot, Entry, MessageSizes, Wire, length, varint_len};
+use rumormill_protocol::{Compressible, Dot, Entry, MessageSizes, Wire, length, varint_len};
 
-use super::{COMPRESS_FROM_BYTES, write::Writer};
+use super::{COMPRESS_FROM_BYTES, kind_of, write::Writer};
 use crate::{
     StatePage,
     dictionary::Dictionary,
@@ -61,6 +60,31 @@ pub(super) fn sizes(message: &Message) -> MessageSizes {
     MessageSizes { payload, compressed }
 }
 
+pub(super) fn compressible(message: &Message) -> Option<Compressible> {
+    let is_cached = match &message.body {
+        Body::FullState(page) => page.estimate().is_none(),
+        body => single_write(body).is_some(),
+    };
+    if is_cached || !message.compression.is_on() {
+        return None;
+    }
+
+    let payload = 1 + message.body.bytes(message.id_encoding);
+    let has_full_ids = message.id_encoding == IdEncoding::FullId;
+    let has_dictionary = message.compression.dictionary().is_some();
+    let kind = kind_of(&message.body) << 2 | u8::from(has_full_ids) << 1 | u8::from(has_dictionary);
+    (payload > COMPRESS_FROM_BYTES).then_some(Compressible { kind, payload })
+}
+
+fn single_write(body: &Body) -> Option<&Entry> {
+    match body {
+        Body::Delta { entries, .. } | Body::Rumors(entries) | Body::SparseWrites { entries, .. } => {
+            entries.first().filter(|_| entries.len() == 1)
+        }
+        _ => None,
+    }
+}
+
 impl Body {
     /// The encoded size, without the header and compression.
     #[inline(always)]
@@ -79,24 +103,13 @@ impl Body {
 }
 
 fn compressed_bytes(message: &Message, payload: usize) -> usize {
-    match &message.body {
-        Body::Delta { entries, .. } | Body::Rumors(entries) | Body::SparseWrites { entries, .. }
-            if entries.len() == 1 =>
-        {
-            payload - saved_bytes(&entries[0], message).min(payload - 1)
-        }
-        Body::FullState(page) => {
-            let bytes = payload as f64 * estimated_ratio(page, message);
-            (bytes.round() as usize).clamp(1, payload)
-        }
-        Body::Digest(Digest { first, end, versions }) | Body::Versions(Digest { first, end, versions }) => {
-            let estimate = versions.compressed_bytes(message.id_encoding, |versions| {
-                let body = Body::Digest(Digest { first: *first, end: *end, versions });
-                measure_by_encoding(&with_body(message, body)).compressed
-            });
-            estimate.map_or_else(|| measure_by_encoding(message).compressed, |bytes| bytes.clamp(1, payload))
-        }
-        _ => measure_by_encoding(message).compressed,
+    if let Some(write) = single_write(&message.body) {
+        payload - saved_bytes(write, message).min(payload - 1)
+    } else if let Body::FullState(page) = &message.body {
+        let bytes = payload as f64 * estimated_ratio(page, message);
+        (bytes.round() as usize).clamp(1, payload)
+    } else {
+        measure_by_encoding(message).compressed
     }
 }
 
