@@ -38,11 +38,8 @@ impl Recorder<'_> {
     /// recorded.
     fn lagging_nodes(&self) -> NodeSet {
         let mut lagging = self.nodes_catching_up();
-        for node in self.truth.generations.transient_nodes() {
-            if !self.is_up(node) || self.truth.bootstrap.is_lagging(node) {
-                lagging.insert(node);
-            }
-        }
+        lagging.union_with(self.truth.generations.down_nodes());
+        self.truth.bootstrap.lagging_nodes().for_each(|node| lagging.insert(node));
         lagging
     }
 

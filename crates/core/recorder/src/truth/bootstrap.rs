@@ -96,6 +96,10 @@ impl Bootstrap {
         }
     }
 
+    pub(crate) fn lagging_nodes(&self) -> impl Iterator<Item = NodeId> {
+        self.lagging_nodes.keys().copied()
+    }
+
     pub(crate) fn is_lagging(&self, node: NodeId) -> bool {
         self.lagging_nodes.contains_key(&node)
     }

@@ -1,8 +1,8 @@
 //! Tracks node uptime. A *generation* is the period from a node's start until it next goes down.
 
-use std::{collections::BTreeMap, ops::Range, time::Duration};
+use std::{collections::{BTreeMap, BTreeSet}, ops::Range, time::Duration};
 
-use rumormill_protocol::{NodeId, Time};
+use rumormill_protocol::{NodeId, NodeSet, Time};
 
 use super::{
     pending::Pending,
@@ -20,6 +20,10 @@ pub(crate) struct Generations {
     transient: BTreeMap<NodeId, TransientNode>,
     /// Number of nodes that are up.
     up: usize,
+    /// The nodes that are down, and those that are up in a later generation. With churn, `transient` grows without
+    /// bound, so frequent tasks must not walk it.
+    down: NodeSet,
+    up_again: BTreeSet<NodeId>,
 }
 
 #[derive(Debug)]
@@ -75,6 +79,8 @@ impl Generations {
         Self {
             initial_nodes,
             nodes,
+            down: late.clone().collect(),
+            up_again: BTreeSet::new(),
             transient: late
                 .map(|node| {
                     (
@@ -99,6 +105,7 @@ impl Generations {
         for (&node, &is_up) in changed_nodes {
             if self.transient.remove(&node).is_some() {
                 self.up += 1;
+                self.down.remove(node);
             }
             if !is_up {
                 self.end(node, Time::ZERO);
@@ -119,12 +126,15 @@ impl Generations {
     pub(crate) fn end(&mut self, node: NodeId, at: Time) {
         let Some(began) = self.generation_began_at(node) else { return };
         self.up -= 1;
+        self.down.insert(node);
+        self.up_again.remove(&node);
 
         // Observers need not notice a generation that has already ended.
-        let generations = self.transient.values_mut().filter_map(|transient| transient.latest.as_mut());
-        for generation in generations.filter(|generation| generation.until.is_none() && generation.at > began)
-        {
-            generation.informed_observers.stop_awaiting(at, node);
+        for member in &self.up_again {
+            let latest = self.transient.get_mut(member).and_then(|transient| transient.latest.as_mut());
+            if let Some(generation) = latest.filter(|generation| generation.at > began) {
+                generation.informed_observers.stop_awaiting(at, node);
+            }
         }
 
         match self.transient.get_mut(&node).and_then(|transient| transient.latest.as_mut()) {
@@ -143,12 +153,14 @@ impl Generations {
         self.end(node, at);
 
         // Nodes that begin together need not know each other.
-        let later = self.transient.values().filter_map(|transient| transient.latest.as_ref());
-        let later = later.filter(|generation| generation.until.is_none() && generation.at < at).count();
+        let later = self.up_again.iter().filter_map(|&member| self.latest(member));
+        let later = later.filter(|generation| generation.at < at).count();
         let informed_observers = Pending::new(at, self.count_always_up() + later);
 
         if let Some(transient) = self.transient.get_mut(&node) {
             self.up += 1;
+            self.down.remove(node);
+            self.up_again.insert(node);
             transient.middle_generations.extend(transient.latest.take());
             transient.latest = Some(Generation { at, until: None, caught_up: None, informed_observers });
         }
@@ -249,9 +261,12 @@ impl Generations {
 
     /// Whether the node is up now.
     pub(crate) fn is_up_now(&self, node: NodeId) -> bool {
-        self.transient.get(&node).is_none_or(|transient| {
-            transient.latest.as_ref().is_some_and(|generation| generation.until.is_none())
-        })
+        !self.down.contains(node)
+    }
+
+    /// The nodes that are not up now.
+    pub(crate) const fn down_nodes(&self) -> &NodeSet {
+        &self.down
     }
 
     /// When the node last restarted. `None` if it never did.
