@@ -124,14 +124,14 @@ impl Session<'_> {
         self.progress.notify(&format!("{label}: {}", describe(&self.steps[row], &run)));
 
         let reasons: Vec<_> = run.verdict.reasons().map(|reason| reason.text.as_str()).collect();
-        let lost_host = run.has_lost_host().then(|| Error::failed(reasons.join(" ")));
+        let failure = run.stops_command().then(|| Error::failed(reasons.join(" ")));
         let summary = self.summary();
         self.progress.update_summary(&summary);
         self.draft.checkpoint(&summary)?;
         self.draft.save_run(&summary, row, run)?;
 
         self.progress.check_interruption()?;
-        lost_host.map_or(Ok(()), Err)
+        failure.map_or(Ok(()), Err)
     }
 
     /// Shows that a step begins, and returns its label.

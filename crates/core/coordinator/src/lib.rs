@@ -42,9 +42,9 @@ pub use factory::{NodeFactory, describe_size};
 pub use live_run::LiveRun;
 pub use log::{host_name, is_host_name, is_log, log_name, stem};
 pub use machine::{
-    ContentionDetector, Lock, ProcessMeter, Resources, SPARE_DESCRIPTORS, StallMonitor, UsageMeter,
-    UsageSampler, busy_fraction, cores, environment, ignores_hangups, machine_cores, max_parallel_runs,
-    processes_in, raise_descriptor_limit, set_jobs, thread_cpu_time, usable_cores,
+    ContentionDetector, Lock, MemoryWatch, ProcessMeter, Resources, SPARE_DESCRIPTORS, StallMonitor,
+    UsageMeter, UsageSampler, busy_fraction, cores, environment, ignores_hangups, machine_cores,
+    max_parallel_runs, processes_in, raise_descriptor_limit, set_jobs, thread_cpu_time, usable_cores,
 };
 pub use network::network;
 pub use pool::pool;

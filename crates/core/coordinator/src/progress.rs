@@ -17,7 +17,8 @@ use rumormill_results::{Histogram, MachineUsage, Phase, SeriesInterval, TimeSeri
 use rumormill_scenario::{Case, Phases};
 
 use crate::{
-    Cluster, Interrupted, LiveRun, NodeProgress, ProgressSample, machine::UsageSampler, stop::Abort,
+    Cluster, Interrupted, LiveRun, MemoryWatch, NodeProgress, ProgressSample, machine::UsageSampler,
+    stop::Abort,
 };
 
 /// The interval between progress reports.
@@ -241,6 +242,7 @@ pub(crate) struct Ticker<'a> {
     interruptible_at: Instant,
     /// `None` in virtual time.
     gauge: Option<UsageSampler>,
+    pub(crate) memory: MemoryWatch,
     /// Remote clusters are sampled on a fixed schedule that includes every whole second.
     pub(crate) is_remote: bool,
     /// The number of suspected nodes, for the next tick.
@@ -270,6 +272,7 @@ impl<'a> Ticker<'a> {
             step: MIN_STEP,
             interruptible_at: Instant::now(),
             gauge: real_time.then(UsageSampler::start),
+            memory: MemoryWatch::start(),
             is_remote: false,
             suspected_nodes: 0,
         }
@@ -305,9 +308,9 @@ impl<'a> Ticker<'a> {
         }
     }
 
-    /// Returns [`Abort::Interrupted`] if the user wants the run to end.
-    pub(crate) fn check_interruption(&self) -> Result<(), Abort> {
-        if self.progress.interrupted() && Instant::now() >= self.interruptible_at {
+    /// Returns [`Abort::Interrupted`] if the user wants the run to end, or memory is about to run out.
+    pub(crate) fn check_interruption(&mut self) -> Result<(), Abort> {
+        if self.progress.interrupted() && Instant::now() >= self.interruptible_at || self.memory.poll() {
             return Err(Abort::Interrupted);
         }
         Ok(())

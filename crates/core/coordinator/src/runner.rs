@@ -534,7 +534,7 @@ impl Runner<'_, '_> {
         self.end_usage();
         Ok(RunOutcome {
             boot: self.formed.boot.clone(),
-            ending,
+            ending: if self.ticker.memory.is_exhausted() { Ending::OutOfMemory } else { ending },
             snapshot: self.take_snapshot()?,
             fleet: self.cluster.fleet(),
             reports: self.reports(),

@@ -4,7 +4,7 @@ use rumormill_protocol::Error;
 
 /// Why a run ends early.
 pub(crate) enum Abort {
-    /// The user interrupted the run, or a host was lost. The measurements so far are kept.
+    /// The user interrupted the run, a host was lost, or memory is short. The measurements so far are kept.
     Interrupted,
     /// The cluster cannot continue.
     Failed(Error),

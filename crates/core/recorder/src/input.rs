@@ -53,6 +53,8 @@ pub enum Ending {
     Drained,
     /// It was interrupted, and ended there.
     CutOff,
+    /// It ended where memory was about to run out.
+    OutOfMemory,
 }
 
 /// The facts about a run that only the coordinator knows.

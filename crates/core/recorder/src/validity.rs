@@ -18,7 +18,7 @@ use rumormill_scenario::{Mode, PlannedFault};
 
 use self::stall::{LongestStall, StallEffect};
 use crate::{
-    RunOutcome,
+    Ending, RunOutcome,
     collector::{End, all::Collectors},
 };
 
@@ -98,7 +98,7 @@ pub(crate) struct Facts<'a> {
 impl Facts<'_> {
     /// Applies rules before and after those about the machines.
     fn verdict(&self, before: &[Rule], after: &[Rule]) -> Verdict {
-        // Any other problem may be a consequence of a lost host.
+        // Any other problem may be a consequence of ending early.
         if self.run.has_lost_host() {
             return self
                 .fleet()
@@ -106,6 +106,10 @@ impl Facts<'_> {
                 .flat_map(|fleet| &fleet.agents)
                 .filter_map(hosts::lost_host)
                 .collect();
+        }
+
+        if self.outcome.ending == Ending::OutOfMemory {
+            return Verdict::from_iter([Problem::out_of_memory()]);
         }
 
         let mut verdict: Verdict = before.iter().filter_map(|rule| rule(self)).collect();

@@ -197,6 +197,11 @@ impl Run {
     pub fn has_lost_host(&self) -> bool {
         self.details.fleet.iter().flat_map(|fleet| &fleet.agents).any(|agent| agent.lost)
     }
+
+    /// Whether the run ended early for a reason that would probably end the next run too.
+    pub fn stops_command(&self) -> bool {
+        self.has_lost_host() || self.verdict.has(crate::code::OUT_OF_MEMORY)
+    }
 }
 
 /// The bandwidth metrics of the message types that matter in some of these runs, largest first.

@@ -151,11 +151,8 @@ impl Batch<'_> {
         self.progress.set_directory(&task.directory);
         let result = measure(self.plan, task.run, None, self.progress);
 
-        // The next run would probably wait for the same host or program.
-        self.is_stopped |= match &result {
-            Ok(run) => run.has_lost_host(),
-            Err(_) => task.demand().is_none(),
-        };
+        // The next run would probably wait for the same program.
+        self.is_stopped |= result.is_err() && task.demand().is_none();
         self.end(position, result);
     }
 
@@ -237,6 +234,7 @@ impl Batch<'_> {
         self.tracker.end(position, Instant::now());
 
         if let Ok(run) = &result {
+            self.is_stopped |= run.stops_command();
             let line = format!(
                 "[{}/{}] {} r{}: {}",
                 self.tracker.ended(),

@@ -9,7 +9,7 @@ use std::{
     time::Duration,
 };
 
-use rumormill_coordinator::{Action, Cluster, TimedEvent, UsageMeter, UsageSampler};
+use rumormill_coordinator::{Action, Cluster, MemoryWatch, TimedEvent, UsageMeter, UsageSampler};
 use rumormill_protocol::{Error, NodeId, Time, WarmBoot};
 use rumormill_results::{Histogram, MachineUsage};
 use tracing::{debug, trace};
@@ -57,6 +57,7 @@ pub(super) struct RunningAgent {
     snapshot: SnapshotWriter,
     usage_meter: Option<UsageMeter>,
     usage: MachineUsage,
+    memory: MemoryWatch,
     gauge: UsageSampler,
     /// The latest reading of `gauge`.
     recent_usage: MachineUsage,
@@ -97,6 +98,7 @@ impl RunningAgent {
             snapshot: SnapshotWriter::default(),
             usage_meter: None,
             usage: MachineUsage::default(),
+            memory: MemoryWatch::start(),
             gauge: UsageSampler::start(),
             recent_usage: MachineUsage::default(),
             recent_usage_at_ns: clock.now_ns(),
@@ -168,6 +170,9 @@ impl RunningAgent {
         if now_ns >= self.next_report_ns {
             self.next_report_ns = now_ns + REPORT_INTERVAL_NS;
             self.report(now_ns)?;
+            if self.memory.poll() {
+                return Err(Error::failed("it was about to run out of memory"));
+            }
         }
         Ok(())
     }

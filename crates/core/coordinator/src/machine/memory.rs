@@ -1,6 +1,6 @@
 //! The machine's memory, and the limits on this process's use of it.
 
-use std::path::Path;
+use std::{hint::black_box, path::Path};
 
 use rustix::process::{Resource, getrlimit};
 use sysinfo::System;
@@ -45,6 +45,17 @@ fn address_space_headroom_bytes() -> Option<u64> {
     let limit_bytes = getrlimit(Resource::As).current?;
     let resident_kib = process_status().and_then(|status| status.vmrss).unwrap_or(0);
     Some(limit_bytes.saturating_sub(resident_kib * 1_024 + ARENA_BYTES))
+}
+
+/// Whether `ulimit -v` lets us allocate this much. Only the allocator knows how much of its address space is free.
+pub(super) fn has_address_space(bytes: u64) -> bool {
+    if getrlimit(Resource::As).current.is_none() {
+        return true;
+    }
+    let mut probe = Vec::<u8>::new();
+    let is_granted = probe.try_reserve_exact(bytes as usize).is_ok();
+    black_box(probe);
+    is_granted
 }
 
 /// The page cache is reclaimable, so it counts as free.

@@ -37,6 +37,7 @@ impl Runner<'_, '_> {
         // runs, an active fault would last longer than the scenario says.
         if self.cluster.remote().is_some()
             || self.recorder.has_temporary_fault()
+            || self.ticker.memory.is_exhausted()
             || !self.ticker.progress().reports_interrupted_runs()
         {
             return Ok(Ending::CutOff);

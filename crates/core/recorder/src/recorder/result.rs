@@ -53,7 +53,7 @@ impl<'a> Recorder<'a> {
         let end = End {
             at: outcome.snapshot.at,
             is_interrupted: outcome.ending != Ending::Finished,
-            is_cut_off: outcome.ending == Ending::CutOff,
+            is_cut_off: matches!(outcome.ending, Ending::CutOff | Ending::OutOfMemory),
             case,
             reports: outcome.reports,
             truth: &self.truth,

@@ -100,10 +100,6 @@ impl Bootstrap {
         self.lagging_nodes.keys().copied()
     }
 
-    pub(crate) fn is_lagging(&self, node: NodeId) -> bool {
-        self.lagging_nodes.contains_key(&node)
-    }
-
     /// Records that `node` has a writer's writes up to `dot`. `has_initial` is set if that covers all initial
     /// writes.
     pub(crate) fn record_applied(&mut self, node: NodeId, dot: Dot, has_initial: bool) {

@@ -1,6 +1,10 @@
 //! Tracks node uptime. A *generation* is the period from a node's start until it next goes down.
 
-use std::{collections::{BTreeMap, BTreeSet}, ops::Range, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::Range,
+    time::Duration,
+};
 
 use rumormill_protocol::{NodeId, NodeSet, Time};
 

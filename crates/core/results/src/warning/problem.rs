@@ -9,6 +9,8 @@ pub const SEVERE_ERROR: f64 = 0.5;
 pub mod code {
     /// The command ended before everything was measured.
     pub const INTERRUPTED: &str = "interrupted";
+    /// The run was stopped before it ran out of memory.
+    pub const OUT_OF_MEMORY: &str = "out-of-memory";
     /// The initial state didn't reach all nodes.
     pub const INCOMPLETE_STATE: &str = "incomplete-state";
     /// Nodes ended up with different data.
@@ -86,6 +88,13 @@ impl Problem {
     pub fn not_started() -> Self {
         let text = "The command stopped before all runs were measured. Rerun the command.";
         Self { text: text.to_owned(), ..Self::interrupted() }
+    }
+
+    /// The run was stopped before it ran out of memory.
+    pub fn out_of_memory() -> Self {
+        let text = "The run was stopped because it was about to run out of memory. Free some memory, or use fewer \
+                    nodes, less state or a lower --rate.";
+        Self { ends_run: true, ..Self::new(Severity::Invalid, code::OUT_OF_MEMORY, text) }
     }
 
     /// The run ended with an error instead of a result.

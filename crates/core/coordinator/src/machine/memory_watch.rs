@@ -1,0 +1,96 @@
+//! Notices that memory is about to run out, while there is still enough to end the run and save its result.
+
+use std::time::{Duration, Instant};
+
+use super::memory;
+
+/// The minimum time between readings, each of which opens a dozen files.
+const INTERVAL: Duration = Duration::from_millis(100);
+
+/// The fraction of the initially available memory to keep for the end of the run.
+const RESERVE_FRACTION: f64 = 0.05;
+
+/// The reserve also covers this many intervals at the current rate of growth, which tends to rise.
+const RESERVE_INTERVALS: u64 = 2;
+
+/// Watches the available memory during one run.
+#[derive(Debug)]
+pub struct MemoryWatch {
+    /// `None` if the system doesn't report it.
+    trend: Option<Trend>,
+    read_at: Instant,
+    is_exhausted: bool,
+}
+
+#[derive(Debug)]
+struct Trend {
+    initial_bytes: u64,
+    latest_bytes: u64,
+}
+
+impl MemoryWatch {
+    /// Starts watching.
+    pub fn start() -> Self {
+        let trend =
+            memory::available_bytes().map(|bytes| Trend { initial_bytes: bytes, latest_bytes: bytes });
+        Self { trend, read_at: Instant::now(), is_exhausted: false }
+    }
+
+    /// Takes a reading if one is due, and returns whether the run has to stop.
+    pub fn poll(&mut self) -> bool {
+        if !self.is_exhausted && self.read_at.elapsed() >= INTERVAL {
+            if let Some((trend, available_bytes)) = self.trend.as_mut().zip(memory::available_bytes()) {
+                let reserve_bytes = trend.reserve_bytes(available_bytes);
+                self.is_exhausted =
+                    available_bytes < reserve_bytes || !memory::has_address_space(reserve_bytes);
+            }
+            self.read_at = Instant::now();
+        }
+        self.is_exhausted
+    }
+
+    /// Whether [`poll`](Self::poll) has ever said so.
+    pub const fn is_exhausted(&self) -> bool {
+        self.is_exhausted
+    }
+}
+
+impl Trend {
+    /// Records a reading, and returns how much has to be left to go on until the next one.
+    fn reserve_bytes(&mut self, available_bytes: u64) -> u64 {
+        let growth_bytes =
+            std::mem::replace(&mut self.latest_bytes, available_bytes).saturating_sub(available_bytes);
+        // A single large allocation, such as the initial state, says nothing about the next interval.
+        let share_bytes = (self.initial_bytes as f64 * RESERVE_FRACTION) as u64;
+        share_bytes + (RESERVE_INTERVALS * growth_bytes).min(4 * share_bytes)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns the MB that are left when a run stops, if its use of 1,000 MB grows by these amounts.
+    fn left_at_stop(growth_mb: impl IntoIterator<Item = u64>) -> Option<u64> {
+        let mut trend = Trend { initial_bytes: 1_000, latest_bytes: 1_000 };
+        let mut readings = growth_mb.into_iter().scan(1_000_u64, |left, growth| {
+            *left = left.checked_sub(growth).expect("the run stops in time");
+            Some(*left)
+        });
+        readings.find(|left| *left < trend.reserve_bytes(*left))
+    }
+
+    #[test]
+    fn a_growing_run_stops_late_but_in_time() {
+        for growth_mb in [1, 10, 70, 150] {
+            let left = left_at_stop(std::iter::repeat(growth_mb)).expect("it stops");
+            assert!((45..=250).contains(&left), "{growth_mb}: {left}");
+        }
+        assert!(left_at_stop((0..).map(|step| 1.3_f64.powi(step) as u64)).is_some());
+    }
+
+    #[test]
+    fn a_run_that_fits_goes_on() {
+        assert_eq!(left_at_stop([700, 50, 20, 20, 20, 20, 20, 20, 10, 10, 10, 0, 0]), None);
+    }
+}
