@@ -2,7 +2,9 @@
 //!
 //! "Real" nodes use actual UDP sockets, as opposed to the simulator's network.
 
-use rumormill_coordinator::{ResourceNeeds, Resources, Variant, describe_size, usable_cores};
+use rumormill_coordinator::{
+    ResourceNeeds, Resources, Variant, check_memory, describe_size, memory_bytes, usable_cores,
+};
 use rumormill_protocol::{Error, Footprint, IpVersion};
 use rumormill_recorder::{BUSY_SATURATED_FRACTION, BUSY_WARNING_FRACTION};
 use rumormill_results::units;
@@ -40,7 +42,7 @@ impl Capacity {
         let footprint = variant.require_factory()?.footprint(case);
         let rate = case.peak_writes_per_second();
         Ok(ResourceNeeds {
-            memory_bytes: Some(estimate::memory_bytes(case, &footprint, self.processes)),
+            memory_bytes: Some(memory_bytes(case, &footprint, self.processes)),
             descriptors: estimate::descriptors(case, self.processes, usable_cores() / self.processes as f64),
             ports: case.total_nodes() as u64,
             cores: Some(estimate::cores(case, &footprint, rate, self.packet_cost())),
@@ -63,13 +65,13 @@ impl Capacity {
     ) -> Result<(), Error> {
         check_descriptors(case, self.processes, machine)?;
         check_addresses(case, machine)?;
-        if !self.force || machine.memory_available_bytes.is_some() {
-            check_memory(case, estimate::memory_bytes(case, footprint, self.processes), machine)?;
+        if self.force {
+            return Ok(());
         }
-        match estimate::required_cores(case, footprint, cost) {
-            Some(needed) if !self.force => check_cores(case, needed, machine),
-            _ => Ok(()),
-        }
+
+        check_memory(case, footprint, self.processes, machine.usable_memory_bytes())?;
+        estimate::required_cores(case, footprint, cost)
+            .map_or(Ok(()), |needed| check_cores(case, needed, machine))
     }
 }
 
@@ -140,27 +142,6 @@ fn check_addresses(case: &Case, machine: &Resources) -> Result<(), Error> {
     ))
 }
 
-fn check_memory(case: &Case, needed_bytes: f64, machine: &Resources) -> Result<(), Error> {
-    let usable_bytes = machine.usable_memory_bytes();
-    if needed_bytes <= usable_bytes {
-        return Ok(());
-    }
-
-    // Assume that memory is linear in the cluster size. If it grows faster, the suggestion is conservative.
-    let fits = scale_down(case.total_nodes(), usable_bytes / needed_bytes);
-    let remedy = match machine.memory_available_bytes {
-        Some(_) => "free some memory",
-        None => "that figure is assumed, so pass `--force` if there is more",
-    };
-    Err(Error::input(format!(
-        "{}, which needs about {} of memory, but only {} is usable",
-        describe_size(case),
-        units::bytes(needed_bytes),
-        units::bytes(usable_bytes)
-    ))
-    .hint(format!("{remedy}, or use `--nodes {fits}` or `--on sim`")))
-}
-
 fn check_cores(case: &Case, needed: f64, machine: &Resources) -> Result<(), Error> {
     if needed <= machine.cores * BUSY_SATURATED_FRACTION {
         return Ok(());
@@ -178,13 +159,6 @@ fn check_cores(case: &Case, needed: f64, machine: &Resources) -> Result<(), Erro
 /// The number of cores on which a load of `busy_cores` leaves enough headroom for bursts.
 pub fn cores_with_headroom(busy_cores: f64) -> u64 {
     (busy_cores / BUSY_WARNING_FRACTION).ceil() as u64
-}
-
-/// `count` × `fraction`, rounded down to two significant digits.
-fn scale_down(count: usize, fraction: f64) -> usize {
-    let fits = (count as f64 * fraction) as usize;
-    let step = 10usize.pow(fits.checked_ilog10().unwrap_or(0).saturating_sub(1));
-    fits / step * step
 }
 
 #[cfg(test)]
@@ -237,8 +211,10 @@ mod tests {
         assert!(error.contains("254"), "{error}");
 
         // The cluster needs about 2.1 GB, and 0.9 of 1 GiB is usable.
-        let error = tight(|machine| machine.memory_available_bytes = Some(1 << 30));
-        assert!(error.contains("--nodes 4600"), "{error}");
+        let small = Resources { memory_available_bytes: Some(1 << 30), ..machine() };
+        let error = rejection(&["cluster.nodes=10000"], false, &small).expect("too little memory");
+        assert!(error.contains("about 4600 nodes fit"), "{error}");
+        assert_eq!(rejection(&["cluster.nodes=10000"], true, &small), None);
 
         assert_eq!(rejection(&["cluster.nodes=10000"], false, &machine()), None);
         let unknown = Resources { cores: 2.0, ..Resources::default() };

@@ -1,43 +1,15 @@
-//! Estimates the resources that a cluster of real nodes needs.
+//! Estimates the CPU time and the file descriptors that a cluster of real nodes needs.
 //!
 //! "Real" nodes use actual UDP sockets, as opposed to the simulator's network.
 
 use rumormill_coordinator::SPARE_DESCRIPTORS;
 use rumormill_protocol::{Footprint, PacketRates};
-use rumormill_scenario::{Boot, Case, Mode};
+use rumormill_scenario::{Case, Mode};
 
 use crate::packet_cost::{LARGE_PACKET_BYTES, PacketCost};
 
 /// In real time, each thread has its own tokio runtime.
 const DESCRIPTORS_PER_THREAD: u64 = 4;
-
-/// Memory of a process without nodes.
-const PROCESS_BYTES: f64 = 20e6;
-/// Memory of a node without connections.
-const NODE_BYTES: f64 = 35e3;
-
-/// While nodes join, neighbors change quickly and their connections linger. A joining node and the members that
-/// it displaces each hold about this many extra sets of connections.
-const JOIN_CONNECTION_SETS: f64 = 2.0;
-
-/// Memory that a run with writes needs for the load generator, compression and histograms.
-const BUSY_RUN_BYTES: f64 = 40e6;
-/// Memory that a node needs for stream buffers once there are writes.
-const BUSY_NODE_BYTES: f64 = 28e3;
-/// Memory per delivery while its write is spreading, and roughly how long that lasts.
-const DELIVERY_BYTES: f64 = 80.0;
-const DELIVERY_KEPT_SECONDS: f64 = 10.0;
-
-/// Per-write overhead on top of the value. Each write is stored once per process.
-const ENTRY_BYTES: f64 = 120.0;
-/// Memory per node for each slot in its table of writers.
-const WRITER_SLOT_BYTES: f64 = 9.0;
-/// That table has up to this many slots for each writer that the node has heard from.
-const MAX_SLOTS_PER_WRITER: f64 = 8.0;
-/// Memory per node for each applied write in its log.
-const APPLIED_BYTES: f64 = 10.0;
-/// The maximum number of writes in this log.
-const MAX_APPLIED: f64 = 8_192.0;
 
 /// CPU cost of sending and receiving a node's packet, as a multiple of [`PacketCost::small_seconds`]. It
 /// accounts for wakeups, QUIC, the protocol and cache misses.
@@ -69,52 +41,6 @@ pub(crate) fn descriptors(case: &Case, processes: usize, cores: f64) -> u64 {
     let nodes = case.total_nodes().div_ceil(processes) as u64;
     let runtimes = if case.mode().is_real_time() { nodes.min(2 * cores.ceil() as u64) } else { 0 };
     nodes + SPARE_DESCRIPTORS + DESCRIPTORS_PER_THREAD * runtimes
-}
-
-/// The peak memory of all processes together.
-pub(crate) fn memory_bytes(case: &Case, footprint: &Footprint, processes: usize) -> f64 {
-    let nodes = case.total_nodes();
-    let connections = footprint.connections.min(nodes.saturating_sub(1)) as f64;
-    let joining = if case.cluster.boot == Boot::Join { nodes } else { nodes - case.cluster.nodes };
-    let connection_sets = nodes as f64 + JOIN_CONNECTION_SETS * nodes.min(2 * joining) as f64;
-
-    processes as f64 * PROCESS_BYTES
-        + nodes as f64 * (NODE_BYTES + case.changed_keys_per_node() * footprint.changed_key_bytes)
-        + connection_sets * connections * Footprint::CONNECTION_BYTES
-        + state_bytes(case, processes)
-        + traffic_bytes(case)
-}
-
-/// Memory for the writes in flight.
-fn traffic_bytes(case: &Case) -> f64 {
-    if !case.has_writes() {
-        return 0.0;
-    }
-    let recent_writes = case.random_write_count().min(case.peak_writes_per_second() * DELIVERY_KEPT_SECONDS);
-    BUSY_RUN_BYTES + case.total_nodes() as f64 * (BUSY_NODE_BYTES + recent_writes * DELIVERY_BYTES)
-}
-
-/// Memory for data and membership views of all nodes. Values and keys are stored once in the process.
-fn state_bytes(case: &Case, processes: usize) -> f64 {
-    let cluster = &case.cluster;
-    let workload = &case.workload;
-    let nodes = case.total_nodes() as f64;
-    let entries = case.stored_data().keys as f64;
-
-    let random = case.random_write_count();
-    let rumormill_scenario::WriteTotals { count: fixed, bytes: fixed_bytes } = case.fixed_writes();
-    let writes = random + fixed as f64;
-    let written_bytes = random * workload.write_bytes as f64 + fixed_bytes as f64;
-    let process_bytes = case.state_memory_bytes() + written_bytes + writes * ENTRY_BYTES;
-
-    let joins = cluster.boot == Boot::Join || case.total_nodes() > cluster.nodes;
-    let writer_slots = if joins { nodes } else { (writes * MAX_SLOTS_PER_WRITER).min(nodes) };
-    let applied = if joins { writes + entries } else { writes };
-    let member_bytes = if joins { Footprint::DISCOVERED_MEMBER_BYTES } else { 0.0 };
-    let node_bytes =
-        writer_slots * WRITER_SLOT_BYTES + applied.min(MAX_APPLIED) * APPLIED_BYTES + nodes * member_bytes;
-
-    processes as f64 * process_bytes + nodes * node_bytes
 }
 
 /// The cores that the cluster uses in real time at this write rate.
@@ -159,7 +85,7 @@ mod tests {
 
     fn memory(settings: &[&str]) -> f64 {
         let scenario = scenario(settings);
-        memory_bytes(&scenario, &footprint(&scenario), 1)
+        rumormill_coordinator::memory_bytes(&scenario, &footprint(&scenario), 1)
     }
 
     fn cores_on(cost: PacketCost, settings: &[&str]) -> f64 {
@@ -215,6 +141,13 @@ mod tests {
             let ratio = cores_on(cost, &settings.each_ref().map(String::as_str)) / measured;
             assert!((0.85..1.2).contains(&ratio), "{settings:?}: {ratio}");
         }
+    }
+
+    #[test]
+    fn overwritten_values_take_no_memory() {
+        let soak = ["cluster.nodes=20", "workload.writes_per_second=100", "workload.write_bytes=10000"];
+        let bytes = memory(&[&soak[..], &["phases.measure=8h"]].concat());
+        assert!(bytes < 200e6, "20 seconds of this take 90 MB: {bytes}");
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! Checks whether one host of a fleet can run its assigned nodes.
 
-use rumormill_coordinator::{ResourceNeeds, Resources, Variant, usable_cores};
+use rumormill_coordinator::{ResourceNeeds, Resources, Variant, memory_bytes, usable_cores};
 use rumormill_protocol::{Error, Footprint};
 use rumormill_recorder::BUSY_SATURATED_FRACTION;
 use rumormill_results::units;
@@ -13,7 +13,7 @@ use crate::{Capacity, SpareSockets, cores_with_headroom, estimate, packet_cost::
 pub struct HostCapacityCheck {
     /// The number of agents in the fleet.
     pub agents: usize,
-    /// Skip the checks that rely on CPU estimates.
+    /// Skip the checks that rely on estimates.
     pub force: bool,
 }
 
@@ -66,7 +66,11 @@ impl HostCapacityCheck {
             );
         }
 
-        let memory_bytes = estimate::memory_bytes(case, footprint, self.agents) / agents;
+        if self.force {
+            return None;
+        }
+
+        let memory_bytes = memory_bytes(case, footprint, self.agents) / agents;
         if memory_bytes > machine.usable_memory_bytes() {
             return Some(
                 Error::input(format!(
@@ -74,12 +78,12 @@ impl HostCapacityCheck {
                     units::bytes(memory_bytes),
                     units::bytes(machine.usable_memory_bytes())
                 ))
-                .hint("add memory (`--pod-memory` for pods), or use more agents or fewer nodes"),
+                .hint("add memory (`--pod-memory` for pods) or agents, use fewer nodes, or pass `--force` to run anyway"),
             );
         }
 
         let cores = estimate::required_cores(case, footprint, cost)? / agents;
-        if self.force || cores <= machine.cores * BUSY_SATURATED_FRACTION {
+        if cores <= machine.cores * BUSY_SATURATED_FRACTION {
             return None;
         }
         Some(

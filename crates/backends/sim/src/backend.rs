@@ -7,14 +7,15 @@ use std::{
 };
 
 use rumormill_coordinator::{
-    Backend, Cluster, Progress, ResourceNeeds, Resources, SPARE_DESCRIPTORS, Variant, cores, network,
+    Backend, Cluster, Progress, ResourceNeeds, Resources, SPARE_DESCRIPTORS, Variant, check_memory, cores,
+    memory_bytes, network,
 };
 use rumormill_net::{QuicTemplate, tls::null, transport};
 use rumormill_protocol::{Error, IpVersion, MakeNode, NodeId, PoolConfig, Transport};
 use rumormill_results::{Run, Severity::Warning, problem_if};
 use rumormill_scenario::{Case, MAX_AUTO_QUIC_NODES, Mode};
 
-use crate::{Template, Threads, address, cluster, quic_cluster};
+use crate::{Template, Threads, address, cluster, cpu_estimate, quic_cluster};
 
 /// Minimum number of nodes per thread. With fewer, synchronizing after every time window costs more
 /// than the extra thread gains.
@@ -40,9 +41,9 @@ impl Backend for Sim {
             if variant.command().is_some() { 1 } else { shards(case.total_nodes(), case.latency_min()) };
 
         Ok(ResourceNeeds {
-            memory_bytes: Some(self.memory_bytes(case, factory)),
+            memory_bytes: Some(memory_bytes(case, &factory.footprint(case), 1)),
             descriptors: SPARE_DESCRIPTORS,
-            cores: Some(Self::cores(case, factory)),
+            cores: Some(cpu_estimate::cores(case, factory)),
             // An explicit thread count applies to a single run, so don't run several in parallel.
             parallel_threads: if self.shards > Some(1) { None } else { Some(self.shards.unwrap_or(threads)) },
             ..ResourceNeeds::default()
@@ -59,11 +60,12 @@ impl Backend for Sim {
             return Ok(());
         }
 
-        let problem = self.check_memory(&variant.case, factory, Resources::current().usable_memory_bytes());
-        problem.map_err(|why| {
-            why.hint("lower `cluster.nodes`, the state size or the write rate, or free some memory")
-                .hint("`run`, `compare` and `load` skip this check with `--force`")
-        })
+        check_memory(
+            &variant.case,
+            &factory.footprint(&variant.case),
+            1,
+            Resources::current().usable_memory_bytes(),
+        )
     }
 
     fn run(&self, variant: &Variant, progress: &mut dyn Progress) -> Result<Run, Error> {

@@ -31,15 +31,7 @@ impl NodeFactory {
 
     /// Estimates a node's resource use.
     pub fn footprint(&self, case: &Case) -> Footprint {
-        self.footprint_at_size(case, case.total_nodes())
-    }
-
-    /// Like [`footprint`](Self::footprint), but for a hypothetical cluster of `total_nodes` nodes.
-    pub fn footprint_at_size(&self, case: &Case, total_nodes: usize) -> Footprint {
-        let mut setup = setup(case);
-        setup.cluster.nodes = setup.cluster.nodes.min(total_nodes);
-        setup.cluster.total_nodes = total_nodes;
-        self.spec.footprint(&setup)
+        self.spec.footprint(&setup(case))
     }
 
     /// Returns a node constructor for one cluster, with any per-group settings applied.

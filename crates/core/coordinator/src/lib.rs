@@ -18,6 +18,7 @@ mod faults;
 mod live_run;
 mod log;
 mod machine;
+mod memory_estimate;
 mod network;
 mod pool;
 mod preload;
@@ -46,6 +47,7 @@ pub use machine::{
     UsageMeter, UsageSampler, busy_fraction, cores, environment, ignores_hangups, machine_cores,
     max_parallel_runs, processes_in, raise_descriptor_limit, set_jobs, thread_cpu_time, usable_cores,
 };
+pub use memory_estimate::{check_memory, memory_bytes};
 pub use network::network;
 pub use pool::pool;
 pub use progress::{

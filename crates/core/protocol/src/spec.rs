@@ -97,8 +97,11 @@ pub struct Footprint {
     pub node_bytes: f64,
     /// Memory of a simulated node with `--fidelity quic`, in bytes.
     pub quic_node_bytes: f64,
-    /// Additional memory per known member of a simulated node, in bytes.
+    /// Additional memory per known member, in bytes.
     pub member_bytes: f64,
+    /// Additional memory at the peak of a partition, mass restart or join storm, for each member whose state a node
+    /// has to learn anew, in bytes.
+    pub changed_member_bytes: f64,
     /// Additional memory for each write that a node has gained or lost since the warm boot, in bytes.
     pub changed_key_bytes: f64,
     /// Number of connections that a real node keeps in a large cluster.
@@ -130,12 +133,16 @@ impl Footprint {
     /// Bytes that a typical node allocates for each member it discovers through gossip.
     pub const DISCOVERED_MEMBER_BYTES: f64 = 64.0;
 
+    /// Memory of a node's suspicion of a member, and of the events that report it, in bytes.
+    pub const FAILED_MEMBER_BYTES: f64 = 200.0;
+
     /// Creates a footprint with 8 connections from a simulated node's base and per-member memory, in bytes.
     pub const fn new(node_bytes: f64, member_bytes: f64) -> Self {
         Self {
             node_bytes,
             quic_node_bytes: node_bytes * QUIC_FACTOR,
             member_bytes,
+            changed_member_bytes: Self::FAILED_MEMBER_BYTES,
             changed_key_bytes: 0.0,
             connections: 8,
             packet_rates: None,

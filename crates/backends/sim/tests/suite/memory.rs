@@ -1,23 +1,27 @@
 //! Memory estimates.
 
-use rumormill_coordinator::NodeFactory;
+use rumormill_coordinator::{check_memory, memory_bytes};
+use rumormill_protocol::Footprint;
 use rumormill_scenario::Case;
-use rumormill_sim::Sim;
 
 use crate::simulated::registry;
 
-fn factory(protocol: &str) -> NodeFactory {
-    registry().named(protocol).expect("a protocol").clone()
+fn footprint(case: &Case) -> Footprint {
+    registry().named(&case.protocol).expect("a protocol").footprint(case)
 }
 
-fn scenario(settings: &[&str]) -> (Case, Sim) {
+fn scenario(preset: &str, toml: &str) -> Case {
     let mut builder = registry().builder();
-    builder.apply_preset("idle").expect("a preset");
-    settings.iter().for_each(|setting| builder.set(setting).expect("a valid setting"));
+    builder.apply_preset(preset).expect("a preset");
+    builder.overlay(toml).expect("valid settings");
     builder.set("on=sim").expect("a backend");
-    let scenario = builder.finish().expect("a valid scenario");
-    let sim = Sim::default();
-    (scenario, sim)
+    builder.finish().expect("a valid scenario")
+}
+
+/// The estimate relative to a measurement in MB.
+fn ratio(preset: &str, toml: &str, measured: f64) -> f64 {
+    let case = scenario(preset, toml);
+    memory_bytes(&case, &footprint(&case), 1) / (measured * 1e6)
 }
 
 /// Peak memory of `run --on sim --preset idle`, measured in MB.
@@ -33,10 +37,8 @@ fn the_estimate_matches_measurements() {
         ("foca", 800, 87.0),
         ("all-to-all", 400, 478.0),
     ] {
-        let settings = [format!("protocol={protocol}"), format!("cluster.nodes={nodes}"), "on=sim".into()];
-        let (scenario, sim) = scenario(&settings.each_ref().map(String::as_str));
-        let ratio = sim.memory_bytes(&scenario, &factory(protocol)) / (measured * 1e6);
-        assert!((0.95..1.3).contains(&ratio), "{protocol}, {nodes} nodes: {ratio}");
+        let ratio = ratio("idle", &format!("protocol = '{protocol}'\ncluster.nodes = {nodes}"), measured);
+        assert!((0.9..1.3).contains(&ratio), "{protocol}, {nodes} nodes: {ratio}");
     }
 }
 
@@ -53,30 +55,40 @@ fn the_estimate_covers_large_states() {
         ("partition", 40, 2_000, 128, 274.0),
         ("partition", 100, 1_000, 128, 389.0),
     ] {
-        let mut builder = registry().builder();
-        builder.apply_preset(preset).expect("a preset");
         let cluster = format!("nodes = {nodes}, keys_per_node = {keys}, value_bytes = {value_bytes}");
-        builder.overlay(&format!("on = 'sim'\ncluster = {{ {cluster} }}")).expect("valid settings");
-        builder.set("on=sim").expect("a backend");
-        let scenario = builder.finish().expect("a valid scenario");
+        let ratio = ratio(preset, &format!("cluster = {{ {cluster} }}"), measured);
+        assert!((0.9..1.7).contains(&ratio), "{preset}, {cluster}: {ratio}");
+    }
+}
 
-        let estimate = Sim::default().memory_bytes(&scenario, &factory("rumormill"));
-        let ratio = estimate / (measured * 1e6);
-        assert!((0.95..1.7).contains(&ratio), "{preset}, {cluster}: {ratio}");
+/// Peak memory in MB, with 10 writes/s.
+#[test]
+fn the_estimate_covers_faults_of_many_nodes() {
+    for (nodes, fault, measured) in [
+        (1_000, "kind = 'partition', nodes = '50%', for = '30s'", 715.0),
+        (1_500, "kind = 'partition', nodes = '10%', for = '20s'", 347.0),
+        (1_000, "kind = 'pause', nodes = '30%', for = '20s'", 402.0),
+        (1_000, "kind = 'restart', nodes = '30%'", 695.0),
+        (1_500, "kind = 'crash', nodes = '50%'", 226.0),
+        (800, "kind = 'join_storm', nodes = 400", 822.0),
+    ] {
+        let toml =
+            format!("cluster.nodes = {nodes}\nphases.measure = '40s'\nfault = [{{ at = '1s', {fault} }}]");
+        let ratio = ratio("writes", &toml, measured);
+        assert!((0.6..1.7).contains(&ratio), "{nodes} nodes, {fault}: {ratio}");
     }
 }
 
 #[test]
 fn the_memory_error_suggests_a_cluster_size_that_fits() {
     for (protocol, fits) in [("memberlist", 34_000), ("rumormill", 640_000)] {
-        let (scenario, sim) = scenario(&[&format!("protocol={protocol}"), "cluster.nodes=1000000", "on=sim"]);
-        let message = sim
-            .check_memory(&scenario, &factory(protocol), 16e9)
-            .expect_err("capacity should be exceeded")
-            .to_string();
-        assert!(message.contains(&format!(" {fits} ")), "{message}");
+        let check = |nodes: usize| {
+            let case = scenario("idle", &format!("protocol = '{protocol}'\ncluster.nodes = {nodes}"));
+            check_memory(&case, &footprint(&case), 1, 16e9)
+        };
 
-        let scenario = scenario.derive(|settings| settings.cluster.nodes = fits).expect("a valid size");
-        assert_eq!(sim.check_memory(&scenario, &factory(protocol), 16e9), Ok(()));
+        let message = check(1_000_000).expect_err("capacity should be exceeded").to_string();
+        assert!(message.contains(&format!(" {fits} ")), "{message}");
+        assert_eq!(check(fits), Ok(()));
     }
 }

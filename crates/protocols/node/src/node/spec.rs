@@ -20,6 +20,10 @@ const ACK_DELAY: Duration = Duration::from_millis(2);
 const INITIAL_RTT: Duration = Duration::from_secs(1);
 const DIAL_TIMEOUT: Duration = Duration::from_secs(8);
 
+/// Updates are flooded, so every node learns of all changes within the same fraction of a second. About 40% of this
+/// memory holds the events that report them, and 15% each the suspicions and the updates in flight.
+const CHANGED_MEMBER_BYTES: f64 = 1_000.0;
+
 /// Packets per node for each probe.
 const PACKETS_PER_PROBE: f64 = 3.1;
 
@@ -66,6 +70,7 @@ impl ProtocolSpec for Node {
             },
             packet_rates: Some(packet_rates(node, cluster, &cost)),
             state_bytes_per_second: cost.state_bytes_per_second,
+            changed_member_bytes: CHANGED_MEMBER_BYTES,
             changed_key_bytes: cost.changed_key_bytes,
             ..Footprint::typical(cluster)
         }

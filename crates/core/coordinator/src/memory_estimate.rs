@@ -1,0 +1,176 @@
+//! Estimates the peak memory of a run, for simulated and real nodes alike.
+//!
+//! The constants are measurements, and the estimate is usually within a factor of two. A
+//! [`MemoryWatch`](crate::MemoryWatch) covers the rest.
+
+use std::time::Duration;
+
+use rumormill_protocol::{Error, Footprint};
+use rumormill_results::units;
+use rumormill_scenario::{Boot, Case, FaultKind, Mode, PlannedFault};
+
+use crate::describe_size;
+
+/// Memory of a process without nodes.
+const PROCESS_BYTES: f64 = 30e6;
+/// What a process with real nodes adds for the load generator, compression and histograms once there are writes.
+const BUSY_PROCESS_BYTES: f64 = 30e6;
+
+/// Memory of a real node without connections, and what it adds for stream buffers once there are writes.
+const REAL_NODE_BYTES: f64 = 35e3;
+const REAL_WRITING_BYTES: f64 = 28e3;
+
+/// While nodes join, neighbors change quickly and their connections linger. A joining node and the members that
+/// it displaces each hold about this many extra sets of connections.
+const JOIN_CONNECTION_SETS: f64 = 2.0;
+
+/// Additional memory of a simulated node in a cluster with writes.
+const WRITING_BYTES: f64 = 7e3;
+/// The same with faults or churn, after which nodes replace their neighbors and catch up.
+const RECOVERING_BYTES: f64 = 35e3;
+
+/// Memory per delivery while its write is spreading, and roughly how long that lasts.
+const DELIVERY_BYTES: f64 = 40.0;
+const DELIVERY_KEPT_SECONDS: f64 = 10.0;
+
+/// Memory per node for each applied write in its log, and the most writes that the log holds.
+const APPLIED_BYTES: f64 = 10.0;
+const MAX_APPLIED: f64 = 8_192.0;
+
+/// A node's table of writers takes a byte per member, or this many per write while there are few.
+const WRITER_TABLE_BYTES_PER_WRITE: f64 = 16.0;
+
+/// Memory of a stored write on top of its value.
+const ENTRY_BYTES: f64 = 120.0;
+/// Roughly how long an overwritten value occupies memory, from being scheduled until no node needs it.
+const VALUE_KEPT_SECONDS: f64 = 1.0;
+
+/// Nodes that are cut off for this long have all suspected each other.
+const TIME_TO_SUSPECT_ALL: Duration = Duration::from_secs(10);
+
+/// Estimates the peak memory of all of a run's `processes` together, in bytes.
+pub fn memory_bytes(case: &Case, footprint: &Footprint, processes: usize) -> f64 {
+    memory_bytes_at_size(case, footprint, processes, case.total_nodes())
+}
+
+/// Checks that a run fits in `usable_bytes` of memory.
+///
+/// # Errors
+/// Returns [`Error::input`] if it doesn't, with an estimate of how many nodes would fit.
+pub fn check_memory(
+    case: &Case,
+    footprint: &Footprint,
+    processes: usize,
+    usable_bytes: f64,
+) -> Result<(), Error> {
+    let needed_bytes = memory_bytes(case, footprint, processes);
+    if needed_bytes <= usable_bytes {
+        return Ok(());
+    }
+
+    // Search for the largest cluster that fits, and round it down to two significant digits.
+    let mut fits = 0;
+    let mut too_many = case.total_nodes();
+    while too_many - fits > 1 {
+        let middle = usize::midpoint(fits, too_many);
+        if memory_bytes_at_size(case, footprint, processes, middle) <= usable_bytes {
+            fits = middle;
+        } else {
+            too_many = middle;
+        }
+    }
+    fits -= fits % 10usize.pow(fits.checked_ilog10().unwrap_or(0).saturating_sub(1));
+
+    let problem = format!(
+        "{}, which needs about {} of memory, but only {} is usable (about {fits} nodes fit)",
+        describe_size(case),
+        units::bytes(needed_bytes),
+        units::bytes(usable_bytes),
+    );
+    Err(Error::input(problem)
+        .hint("lower `cluster.nodes`, the state size or the write rate, or free some memory")
+        .hint("`run`, `compare` and `load` skip this check with `--force`"))
+}
+
+/// Scales the scenario, including its state and its faults, to a cluster of `nodes`.
+fn memory_bytes_at_size(case: &Case, footprint: &Footprint, processes: usize, nodes: usize) -> f64 {
+    let scale = nodes as f64 / case.total_nodes() as f64;
+    let is_busy = !case.mode().is_simulated() && case.has_writes();
+    let per_process = PROCESS_BYTES
+        + if is_busy { BUSY_PROCESS_BYTES } else { 0.0 }
+        + scale * case.state_memory_bytes()
+        + written_bytes(case, nodes);
+
+    let per_node = node_bytes(case, footprint, nodes)
+        + write_tracking_bytes(case, nodes)
+        + case.changed_keys_per_node() * footprint.changed_key_bytes;
+
+    let faults = case.plan().faults.iter().map(|fault| fault_bytes_per_pair(case, footprint, fault));
+    let per_pair = footprint.member_bytes + faults.fold(0.0, f64::max);
+
+    processes as f64 * per_process + nodes as f64 * per_node + (nodes as f64).powi(2) * per_pair
+}
+
+/// A node with its connections.
+fn node_bytes(case: &Case, footprint: &Footprint, nodes: usize) -> f64 {
+    if case.mode().is_simulated() {
+        let idle =
+            if case.mode() == Mode::Packets { footprint.quic_node_bytes } else { footprint.node_bytes };
+        let writing = if case.has_writes() { WRITING_BYTES } else { 0.0 };
+        return idle + if case.is_stable() { writing } else { RECOVERING_BYTES };
+    }
+
+    let warm_nodes = if case.cluster.boot == Boot::Join { 0 } else { case.cluster.nodes };
+    let joining_fraction = 1.0 - warm_nodes as f64 / case.total_nodes() as f64;
+    let connection_sets = 1.0 + JOIN_CONNECTION_SETS * (2.0 * joining_fraction).min(1.0);
+    let connections = connection_sets * footprint.connections.min(nodes.saturating_sub(1)) as f64;
+
+    let writing = if case.has_writes() { REAL_WRITING_BYTES } else { 0.0 };
+    REAL_NODE_BYTES + writing + connections * Footprint::CONNECTION_BYTES
+}
+
+/// What a node, and the recorder on its behalf, keeps about the writes.
+fn write_tracking_bytes(case: &Case, nodes: usize) -> f64 {
+    let spreading = case.random_write_count().min(case.peak_writes_per_second() * DELIVERY_KEPT_SECONDS);
+    let fetched = if case.cluster.boot == Boot::Join { case.stored_data().keys as f64 } else { 0.0 };
+    let applied = case.random_write_count() + case.fixed_writes().count as f64 + fetched;
+
+    spreading * DELIVERY_BYTES
+        + applied.min(MAX_APPLIED) * APPLIED_BYTES
+        + (applied * WRITER_TABLE_BYTES_PER_WRITE).min(nodes as f64)
+}
+
+/// The written values in one process: the latest of each key, and those in flight. They add to the initial state,
+/// which is never freed.
+fn written_bytes(case: &Case, nodes: usize) -> f64 {
+    let fixed = case.fixed_writes();
+    let writes = case.random_write_count() + fixed.count as f64;
+    let bytes = case.random_write_count() * case.workload.write_bytes as f64 + fixed.bytes as f64;
+    let bytes_per_write = ENTRY_BYTES + bytes / writes.max(1.0);
+
+    // Each node decodes its own copy of a value from packets, and only the sync strategies deduplicate them.
+    let is_shared = case.mode() == Mode::Messages || case.subject().gossip.sync.is_some();
+    let copies = if is_shared { 1.0 } else { nodes as f64 };
+
+    let latest = writes.min(case.stored_data().keys as f64);
+    let in_flight = case.peak_writes_per_second() * VALUE_KEPT_SECONDS;
+    (latest * copies + in_flight) * bytes_per_write
+}
+
+/// The memory that a fault takes at its peak, averaged over all ordered pairs of nodes.
+fn fault_bytes_per_pair(case: &Case, footprint: &Footprint, fault: &PlannedFault) -> f64 {
+    let affected = fault.nodes.len() as f64 / case.total_nodes() as f64;
+    let others = 1.0 - affected;
+
+    if fault.restarts() || fault.kind == FaultKind::JoinStorm {
+        // These nodes learn of all members, and the others learn of them.
+        affected * (1.0 + others) * footprint.changed_member_bytes
+    } else if fault.kind.stops_nodes() {
+        affected * others * Footprint::FAILED_MEMBER_BYTES
+    } else if fault.kind.is_partition() || fault.kind.suspends_nodes() {
+        let suspected = fault.duration.map_or(1.0, |duration| duration.div_duration_f64(TIME_TO_SUSPECT_ALL));
+        2.0 * affected * others * suspected.min(1.0) * footprint.changed_member_bytes
+    } else {
+        0.0
+    }
+}
