@@ -142,6 +142,11 @@ impl Members {
         self.state(member) != MemberState::UNKNOWN && !self.has_expired(member)
     }
 
+    /// Returns an ID below which every node is listed. Only in a cluster without gaps is it more than 0.
+    pub(crate) fn listed_below(&self) -> NodeId {
+        NodeId(if self.electorate == self.id_limit() as usize { self.id_limit() } else { 0 })
+    }
+
     /// The listed members that have left, in ascending order.
     pub(crate) fn recently_left(&self) -> impl Iterator<Item = NodeId> {
         self.left_members.members()

@@ -230,7 +230,8 @@ impl Replica {
     /// keys that have since been reaped from the member table.
     fn writers_with_ended_generations(&self, cx: &Context) -> Vec<NodeId> {
         let mut writers = cx.members.departed_or_restarted();
-        let reaped = self.store.state().changed_writers().filter(|writer| !cx.members.contains(*writer));
+        let unchecked = self.store.state().changed_writers_from(cx.members.listed_below());
+        let reaped = unchecked.filter(|writer| !cx.members.contains(*writer));
         writers.extend(reaped.filter(|writer| self.store.version(*writer) > 0));
         writers.sort_unstable();
         writers

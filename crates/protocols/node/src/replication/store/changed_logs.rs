@@ -126,10 +126,10 @@ impl ChangedLogs {
         self.overflow.range(writers).for_each(|(writer, log)| visit(writer, log.version()));
     }
 
-    /// Iterates over all writers in no particular order.
-    pub(super) fn writers(&self) -> impl Iterator<Item = NodeId> {
-        let with_positions = self.positions.range(ALL_WRITERS).map(|(writer, _)| writer);
-        with_positions.chain(self.overflow.range(ALL_WRITERS).map(|(writer, _)| writer))
+    /// Iterates over those of `writers` that have a log, in no particular order.
+    pub(super) fn writers(&self, writers: Range<NodeId>) -> impl Iterator<Item = NodeId> {
+        let with_positions = self.positions.range(writers.clone()).map(|(writer, _)| writer);
+        with_positions.chain(self.overflow.range(writers).map(|(writer, _)| writer))
     }
 
     fn steps(&self, writers: Range<NodeId>) -> impl Iterator<Item = (NodeId, &Step)> {

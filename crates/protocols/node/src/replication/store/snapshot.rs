@@ -259,9 +259,9 @@ impl Snapshot {
         self.changes.logs.range(ALL_WRITERS)
     }
 
-    /// Returns the writers of all [changed logs](Self::changed_logs), in no particular order.
-    pub(crate) fn changed_writers(&self) -> impl Iterator<Item = NodeId> {
-        self.changes.logs.writers()
+    /// Returns the writers of the [changed logs](Self::changed_logs) from `first` on, in no particular order.
+    pub(crate) fn changed_writers_from(&self, first: NodeId) -> impl Iterator<Item = NodeId> {
+        self.changes.logs.writers(first..ALL_WRITERS.end)
     }
 
     /// Returns `(writer, our version, their version)` wherever they differ, in writer order. Both must have the same
