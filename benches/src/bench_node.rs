@@ -1,6 +1,6 @@
 //! A single node with stubbed peers.
 
-use std::{collections::VecDeque, sync::Arc, time::Duration};
+use std::{collections::VecDeque, hint::black_box, sync::Arc, time::Duration};
 
 use rumormill_node::{Body, Compression, Config, Hello, IdEncoding, Message, Node, SyncStrategy};
 use rumormill_protocol::{
@@ -38,7 +38,10 @@ impl BenchNode {
     /// `rotate_every`.
     pub(crate) fn warm(members: u32, rotate_every: Duration) -> Self {
         let entries: Vec<Entry> = (0..members).map(|writer| random_entry(writer, 1)).collect();
-        Self::start(Config { rotate_every, ..Config::from(SyncStrategy::DELTA_TREE) }, members, entries)
+        Self::start(
+            Config { rotate_every, ..Config::from(SyncStrategy::DELTA_TREE) },
+            warm_boot(members, entries),
+        )
     }
 
     /// Like [`warm`](Self::warm) with JSON values, but the node also pays for encoding what it sends, and for
@@ -48,13 +51,13 @@ impl BenchNode {
         entries.dedup_by_key(|entry| entry.dot.writer);
         assert_eq!(entries.len(), members as usize, "every member has one value");
 
-        Self { wire_buffer: Some(Vec::new()), ..Self::start(config, members, entries) }
+        Self { wire_buffer: Some(Vec::new()), ..Self::start(config, warm_boot(members, entries)) }
     }
 
     /// Like [`syncing`](Self::syncing), but the node learns its state from messages, as a standalone node
     /// does. A warm boot's state is more compact and has precomputed pages and digests.
     pub(crate) fn from_deltas(config: Config, members: u32, deltas: impl Iterator<Item = Message>) -> Self {
-        let mut bench_node = Self::boot(config, members, Vec::new());
+        let mut bench_node = Self::boot(config, warm_boot(members, Vec::new()));
         // No neighbor is connected yet, so none of them falls behind.
         for delta in deltas {
             bench_node.node.handle_message(Time::ZERO, NodeId(1), delta);
@@ -64,14 +67,20 @@ impl BenchNode {
         Self { wire_buffer: Some(Vec::new()), ..bench_node }
     }
 
-    fn start(config: Config, members: u32, entries: Vec<Entry>) -> Self {
-        let mut bench_node = Self::boot(config, members, entries);
+    /// Creates two nodes that share their memory and don't encode messages, as in the simulator.
+    pub(crate) fn simulated_pair(config: Config, members: u32) -> [Self; 2] {
+        let warm = warm_boot(members, (0..members).map(|writer| random_entry(writer, 1)).collect());
+        let config = Config { shared_cache: Some(Arc::default()), compression: Compression::None, ..config };
+        [(); 2].map(|()| Self::start(config.clone(), Arc::clone(&warm)))
+    }
+
+    fn start(config: Config, warm: Arc<WarmBoot>) -> Self {
+        let mut bench_node = Self::boot(config, warm);
         bench_node.run_for(SETTLED_AFTER);
         bench_node
     }
 
-    fn boot(config: Config, members: u32, entries: Vec<Entry>) -> Self {
-        let warm = Arc::new(WarmBoot::new((0..members).map(contact).collect(), entries));
+    fn boot(config: Config, warm: Arc<WarmBoot>) -> Self {
         let start = StartParams { me: NodeId(0), address: contact(0).address, generation: 0, seed: 1 };
         let node = Node::new(&Arc::new(config), &start, Time::ZERO);
         let mut bench_node = Self {
@@ -117,13 +126,15 @@ impl BenchNode {
         while !in_flight.is_empty() {
             let [receiver, _] = &mut pair;
             for message in in_flight.drain(..) {
-                let mut bytes = Vec::new();
-                message.encode(&mut bytes);
-                receiver.node.handle_message(
-                    receiver.now,
-                    neighbor,
-                    Message::decode(&bytes).expect("a valid message"),
-                );
+                let received = if receiver.wire_buffer.is_some() {
+                    let mut bytes = Vec::new();
+                    message.encode(&mut bytes);
+                    Message::decode(&bytes).expect("a valid message")
+                } else {
+                    black_box(message.sizes());
+                    message
+                };
+                receiver.node.handle_message(receiver.now, neighbor, received);
             }
             while let Some(output) = receiver.node.poll_output() {
                 match output {
@@ -248,4 +259,8 @@ impl BenchNode {
             Output::SetAddress { .. } | Output::Event(_) => {}
         }
     }
+}
+
+fn warm_boot(members: u32, entries: Vec<Entry>) -> Arc<WarmBoot> {
+    Arc::new(WarmBoot::new((0..members).map(contact).collect(), entries))
 }

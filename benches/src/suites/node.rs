@@ -37,19 +37,48 @@ pub fn all() -> Vec<Benchmark> {
         let strategy = SyncStrategy::named(name).expect("a strategy");
         benchmarks.push(Benchmark::new(format!("reconcile/{name}"), move || reconcile(strategy)));
     }
+    for name in ["full", "digest"] {
+        let strategy = SyncStrategy::named(name).expect("a strategy");
+        benchmarks
+            .push(Benchmark::new(format!("simulated exchange/{name}"), move || simulated_exchange(strategy)));
+    }
     benchmarks
 }
 
 /// Both ends of an exchange that finds and transfers ten overwritten keys.
 fn reconcile(strategy: SyncStrategy) -> impl FnMut() {
-    // The nodes start no exchanges of their own, and accept ours at any rate.
-    let config =
-        Config { rotate_every: NEVER, fanout: 0, sync_interval: Duration::ZERO, ..Config::from(strategy) };
-    let mut ahead = BenchNode::syncing(config.clone(), MEMBERS);
-    let mut behind = BenchNode::syncing(config, MEMBERS);
+    let mut ahead = BenchNode::syncing(on_request(strategy), MEMBERS);
+    let mut behind = BenchNode::syncing(on_request(strategy), MEMBERS);
     let (neighbor, _) = ahead.last_probe();
     // The first exchange builds the indexes.
     ahead.sync_with(&mut behind, neighbor);
+    exchange_ten_writes(ahead, behind)
+}
+
+/// The same in the simulator, after nine in ten members have written. Its cost must not depend on their number.
+fn simulated_exchange(strategy: SyncStrategy) -> impl FnMut() {
+    let mut pair = BenchNode::simulated_pair(on_request(strategy), MEMBERS);
+    let (neighbor, _) = pair[0].last_probe();
+    for writer in (0..MEMBERS).filter(|writer| writer % 10 > 0) {
+        let entries = vec![messages::random_entry(writer, 2)];
+        for node in &mut pair {
+            node.receive(neighbor, Body::Delta { complete: false, entries: entries.clone() });
+        }
+    }
+
+    let [mut ahead, mut behind] = pair;
+    // The first exchange computes the totals.
+    ahead.sync_with(&mut behind, neighbor);
+    exchange_ten_writes(ahead, behind)
+}
+
+/// Nodes that start no exchanges of their own, and accept ours at any rate.
+fn on_request(strategy: SyncStrategy) -> Config {
+    Config { rotate_every: NEVER, fanout: 0, sync_interval: Duration::ZERO, ..Config::from(strategy) }
+}
+
+fn exchange_ten_writes(mut ahead: BenchNode, mut behind: BenchNode) -> impl FnMut() {
+    let (neighbor, _) = ahead.last_probe();
     let mut entries = messages::writes(10, Values::Json);
 
     move || {

@@ -161,3 +161,41 @@ impl ChangedLogs {
         found
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use rumormill_protocol::{Dot, Entry, WriteMetadata};
+
+    use super::*;
+    use crate::replication::store::Histories;
+
+    /// Otherwise a long run would end up as slow as one without a history, or never free a value.
+    #[test]
+    fn most_logs_stay_in_a_history_and_old_ones_are_freed() {
+        const WRITERS: u32 = 2_000;
+        let histories = Histories::default();
+        let mut nodes = [(); 2].map(|()| ChangedLogs::new(Some(histories.latest())));
+        let mut first_log = None;
+
+        for (counter, writer) in
+            (1..=40).flat_map(|counter| (0..WRITERS).map(move |id| (counter, NodeId(id))))
+        {
+            let dot = Dot { writer, counter };
+            let write = Entry { dot, key: "a".into(), value: [].into(), metadata: WriteMetadata::default() };
+            let log = Arc::new(WriterLog::new(vec![write]));
+            first_log.get_or_insert_with(|| Arc::downgrade(&log));
+
+            for node in &mut nodes {
+                if node.needs_new_history() {
+                    node.renew();
+                }
+                node.insert(writer, Arc::clone(&log));
+                assert!(node.overflow.len() <= WRITERS as usize / MAX_OVERFLOW_ONE_IN + 1, "at {dot:?}");
+            }
+        }
+
+        assert!(nodes[0].shares_history_with(&nodes[1]));
+        assert_eq!(nodes[0].differences(&nodes[1], ALL_WRITERS), []);
+        assert!(first_log.is_some_and(|log| log.upgrade().is_none()));
+    }
+}

@@ -1,10 +1,15 @@
 use std::collections::BTreeSet;
 
 use proptest::prelude::*;
-use rumormill_protocol::WarmBoot;
+use rumormill_protocol::{WarmBoot, Wire};
 
 use super::*;
-use crate::util::writes_hash;
+use crate::{
+    config::Compression,
+    replication::shared_digests,
+    util::writes_hash,
+    wire::{Body, IdEncoding, Message},
+};
 
 fn entry(writer: u32, counter: u64, key: &str) -> Entry {
     Entry {
@@ -307,4 +312,112 @@ fn the_cache_releases_large_overwritten_values() {
         store.apply(&[write]);
     }
     assert!(values.iter().filter(|value| value.strong_count() > 0).count() < 100);
+}
+
+/// A step of a writer, or of one of three replicas that are out of step with it.
+#[derive(Clone, Copy, Debug)]
+enum Change {
+    Write {
+        key: usize,
+        bytes: usize,
+    },
+    Restart,
+    /// The replica applies up to this many writes.
+    Receive(usize, usize),
+    /// The replica merges the next one's full state.
+    Merge(usize),
+    Expire(usize),
+}
+
+fn change() -> impl Strategy<Value = Change> {
+    let bytes = prop_oneof![9 => 0..200_usize, 1 => Just(9_000)];
+    prop_oneof![
+        20 => (0..4_usize, bytes).prop_map(|(key, bytes)| Change::Write { key, bytes }),
+        1 => Just(Change::Restart),
+        40 => (0..3_usize, prop_oneof![Just(1), 1..12_usize]).prop_map(|(replica, count)| Change::Receive(replica, count)),
+        2 => (0..3_usize).prop_map(Change::Merge),
+        1 => (0..3_usize).prop_map(Change::Expire),
+    ]
+}
+
+/// Checks the sizes that come from running totals against the encoder.
+fn check_sizes(store: &NodeStore) -> Result<(), TestCaseError> {
+    let digests = shared_digests(store).into_iter().map(Body::Digest);
+    for body in digests.chain(store.state().pages(0).into_iter().map(Body::FullState)) {
+        for id_encoding in [IdEncoding::FullId, IdEncoding::Indexed(4), IdEncoding::Indexed(6)] {
+            let message = Message { id_encoding, compression: Compression::None, body: body.clone() };
+            prop_assert_eq!(message.sizes(), message.encode(&mut Vec::new()));
+        }
+    }
+    Ok(())
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(24))]
+
+    /// Each replica has a twin that shares nothing and reads every entry of a full state. Writers 4 to 7 aren't in
+    /// the warm boot. The changes repeat until the history has been replaced.
+    #[test]
+    fn a_shared_history_changes_nothing(changes in proptest::collection::vec((0..8_u32, change()), 200..400)) {
+        let cache = Arc::new(SharedCache::default());
+        let boot = cache.boot(&warm().warm);
+        let booted = |cache| {
+            let mut store = NodeStore::new(cache);
+            store.load(Arc::clone(&boot));
+            store
+        };
+        let mut source = booted(None);
+        let mut replicas = [(); 3].map(|()| booted(Some(Arc::clone(&cache))));
+        let mut twins = [(); 3].map(|()| booted(None));
+        let mut floors = [0; 8];
+
+        for (number, &(writer, change)) in changes.iter().cycle().take(20_000).enumerate() {
+            let writer = NodeId(writer);
+            match change {
+                Change::Write { key, bytes } => {
+                    let value = vec![number as u8; bytes].into();
+                    source.write(writer, floors[writer.index()], ["a", "b", "c", "@d"][key].into(), value);
+                }
+                Change::Restart => floors[writer.index()] += 1 << COUNTER_BITS,
+                Change::Receive(replica, count) => {
+                    let first = Dot { writer, counter: twins[replica].version(writer) + 1 };
+                    let writes: Vec<Entry> = source.state().writes_from(first).take(count).cloned().collect();
+                    prop_assert_eq!(replicas[replica].apply(&writes), twins[replica].apply(&writes));
+                }
+                Change::Merge(replica) => {
+                    for page in replicas[(replica + 1) % 3].state().pages(0) {
+                        let store = &mut replicas[replica];
+                        let is_skippable = !store.has_expired_writes();
+                        let logs: Vec<_> = match is_skippable {
+                            true => page.unshared_logs(store.state()).into_iter().map(|(_, log)| log).collect(),
+                            false => page.by_writer().collect(),
+                        };
+                        for (store, logs) in [(store, logs), (&mut twins[replica], page.by_writer().collect())] {
+                            for log in logs.into_iter().filter(|log| !log.is_empty()) {
+                                store.fill_gaps(log[0].dot.writer, log);
+                                store.apply(log);
+                            }
+                        }
+                    }
+                }
+                Change::Expire(replica) if replica == 0 && number > 15_000 => {
+                    replicas[replica].expire(writer, u32::MAX);
+                    twins[replica].expire(writer, u32::MAX);
+                }
+                Change::Expire(_) => {}
+            }
+
+            if number % 97 == 0 {
+                for (replica, twin) in replicas.iter().zip(&twins) {
+                    prop_assert!(all(replica) == all(twin));
+                    prop_assert_eq!(replica.hash(), writes_hash(&all(twin)));
+                    check_sizes(replica)?;
+                }
+
+                let versions = (0..8).map(NodeId).map(|id| (id, twins[0].version(id), twins[1].version(id)));
+                let expected: Vec<_> = versions.filter(|(_, left, right)| left != right).collect();
+                prop_assert_eq!(replicas[0].state().compare_versions(replicas[1].state(), NodeId(0)..NodeId(8)), expected);
+            }
+        }
+    }
 }

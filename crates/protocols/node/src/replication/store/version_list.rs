@@ -108,7 +108,7 @@ mod tests {
     use std::sync::Arc;
 
     use rand::RngExt;
-    use rumormill_protocol::{Contact, Dot, Entry, Wire, WriteMetadata, seeded_rng};
+    use rumormill_protocol::{Contact, Dot, Entry, WarmBoot, Wire, WriteMetadata, seeded_rng};
 
     use super::*;
     use crate::{

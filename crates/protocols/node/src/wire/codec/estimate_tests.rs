@@ -9,7 +9,6 @@ use super::{compression::compressed, write::Writer};
 use crate::{
     StatePage,
     config::Compression,
-    replication::shared_digests,
     replication::store::{NodeStore, WarmBootState},
     wire::{Body, IdEncoding, Message},
 };
