@@ -15,6 +15,9 @@ pub trait AnyMessage: Any + Send {
     /// See [`Wire::sizes`].
     fn sizes(&self) -> MessageSizes;
 
+    /// See [`Wire::message_count`].
+    fn message_count(&self) -> usize;
+
     /// See [`Wire::compressible`].
     fn compressible(&self) -> Option<Compressible>;
 
@@ -28,6 +31,10 @@ pub trait AnyMessage: Any + Send {
 impl<M: Wire + Clone + Send + 'static> AnyMessage for M {
     fn sizes(&self) -> MessageSizes {
         Wire::sizes(self)
+    }
+
+    fn message_count(&self) -> usize {
+        Wire::message_count(self)
     }
 
     fn compressible(&self) -> Option<Compressible> {

@@ -21,6 +21,12 @@ pub trait Wire: Sized {
         self.encode(&mut Vec::new())
     }
 
+    /// How many messages this one counts as, which is more than one for a
+    /// [bundle](crate::ClusterShape::allows_bundles).
+    fn message_count(&self) -> usize {
+        1
+    }
+
     /// Describes a message that is slow to compress, and that compresses much like others of its kind and size.
     ///
     /// A large simulation then calls [`sizes`](Self::sizes) for only a sample of such messages.

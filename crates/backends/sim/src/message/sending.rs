@@ -268,6 +268,8 @@ impl MessageNode {
         conn.offset += flush.stream_bytes() as u64;
         for queued in &flush.messages {
             self.traffic_counters.message(queued.category, queued.sizes);
+            self.traffic_counters.messages[queued.category.index()] +=
+                queued.message.message_count() as u64 - 1;
         }
 
         let datagrams = flush.datagrams;

@@ -55,11 +55,14 @@ pub(super) struct Outbox {
 }
 
 impl Outbox {
-    /// Takes the next page, or a part of it on a slow link.
+    /// Takes the next page or bundle, or a part of a page on a slow link.
     #[inline]
     fn pop_page(&mut self) -> Option<StatePage> {
+        let burst_bytes = self.window.flow_ack_bytes().min(self.window.message_bytes());
+        let next = self.pages.front_mut()?.split_bundle(burst_bytes).or_else(|| self.pages.pop_front())?;
+
         // Round to a power of two so that nodes split alike, and the simulator can cache compressed sizes.
-        let (page, rest) = self.pages.pop_front()?.split(1 << self.window.message_bytes().ilog2());
+        let (page, rest) = next.split(1 << self.window.message_bytes().ilog2());
         if let Some(rest) = rest {
             self.pages.push_front(rest);
         } else if self.pages.is_empty() {
@@ -132,8 +135,7 @@ impl Replica {
         let outbox = self.outboxes.get_or_insert_default(to);
         let estimate_seed = mix2(cx.now.nanos(), u64::from(to.0));
         let pages = if cx.config.bundles_pages {
-            let burst_bytes = outbox.window.flow_ack_bytes().min(outbox.window.message_bytes());
-            self.store.state().bundles(estimate_seed, burst_bytes)
+            self.store.state().bundles(estimate_seed)
         } else {
             self.store.state().pages(estimate_seed)
         };

@@ -60,6 +60,10 @@ impl Wire for Message {
         sizes::sizes(self)
     }
 
+    fn message_count(&self) -> usize {
+        if let Body::FullState(page) = &self.body { page.page_count() } else { 1 }
+    }
+
     fn compressible(&self) -> Option<Compressible> {
         sizes::compressible(self)
     }

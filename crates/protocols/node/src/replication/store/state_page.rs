@@ -13,6 +13,7 @@ use rumormill_protocol::{Dot, Entry, MessageSizes, NodeId, WarmBoot};
 use super::{
     Snapshot, WriterLog,
     page_estimate::{FEW_CHANGED_LOGS, PageEstimate, PageRange},
+    totals::PageChanges,
     writer_log::{content_hash, context_id_bytes, writes_bytes, writes_bytes_max},
 };
 use crate::{
@@ -57,27 +58,26 @@ impl Snapshot {
         self.pages_of(&self.page_ranges(), estimate_seed)
     }
 
-    /// Like [`pages`](Self::pages), but groups about `bundle_bytes` of pages into one simulated message with
-    /// their combined size. Otherwise, the cost of simulating a round would be quadratic in the cluster size.
-    pub(crate) fn bundles(&self, estimate_seed: u64, bundle_bytes: usize) -> Vec<StatePage> {
+    /// Like [`pages`](Self::pages), but joins consecutive pages into bundles, each of which is simulated as one message
+    /// with their combined size. Otherwise, the cost of simulating a round would be quadratic in the cluster size.
+    ///
+    /// The sender [splits](StatePage::split_bundle) them as its window grows.
+    pub(crate) fn bundles(&self, estimate_seed: u64) -> Vec<StatePage> {
         let mut ranges = self.page_ranges();
-        let count = bundle_bytes.div_ceil(CHUNK_BYTES);
-        if count < 2 || ranges.len() < MIN_BUNDLED_PAGES || !ranges.iter().all(PageRange::is_warm_boot_page) {
+        if ranges.iter().filter(|range| range.is_warm_boot_page()).count() < MIN_BUNDLED_PAGES {
             return self.pages_of(&ranges, estimate_seed);
         }
 
         for range in &mut ranges {
-            range.needs_estimate = true;
+            range.needs_estimate |= range.is_warm_boot_page();
         }
         let estimate = PageEstimate::choose(self, &ranges, estimate_seed).map(Arc::new);
 
-        let bundles = ranges.chunks(count).map(|pages| {
+        let runs = ranges.chunk_by(|page, next| page.is_warm_boot_page() && next.is_warm_boot_page());
+        let bundles = runs.map(|pages| {
             let bytes_max = pages.iter().map(|page| page.bytes_max).sum();
-            StatePage::new(
-                self,
-                &PageRange { to: pages[pages.len() - 1].to, bytes_max, ..pages[0] },
-                estimate.clone(),
-            )
+            let range = PageRange { to: pages[pages.len() - 1].to, bytes_max, ..pages[0] };
+            StatePage::new(self, &range, estimate.clone().filter(|_| range.needs_estimate))
         });
         bundles.collect()
     }
@@ -97,7 +97,7 @@ impl Snapshot {
 
         let mut ranges = Vec::with_capacity(boot.len());
         for (page, changes) in boot.iter().zip(&self.page_totals().pages) {
-            let bytes_max = page.bytes_max + changes.added_bytes - changes.removed_bytes;
+            let bytes_max = page.bytes_max_after(changes);
             let from = start_of(page.first);
             let to = start_of(page.end);
 
@@ -160,6 +160,31 @@ impl StatePage {
         }
     }
 
+    /// The number of pages in a bundle, or 1 for a page.
+    pub(crate) fn page_count(&self) -> usize {
+        self.boot_pages().map_or(1, |(pages, _)| pages.len())
+    }
+
+    /// Removes and returns the first pages of a bundle, about `first_bytes` of them, unless that would leave nothing.
+    pub(crate) fn split_bundle(&mut self, first_bytes: usize) -> Option<Self> {
+        let (pages, changes) = self.boot_pages()?;
+        let count = first_bytes.div_ceil(CHUNK_BYTES);
+        let cut = start_of(pages.get(count)?.first);
+        let bytes =
+            pages[..count].iter().zip(changes).map(|(page, changes)| page.bytes_max_after(changes)).sum();
+
+        let Source::Shared { state, from, bytes_max, estimate, .. } = &mut self.0 else { return None };
+        *bytes_max -= bytes;
+        let from = std::mem::replace(from, cut);
+        Some(Self(Source::Shared {
+            state: state.clone(),
+            from,
+            to: cut,
+            bytes_max: bytes,
+            estimate: estimate.clone(),
+        }))
+    }
+
     /// Splits off the first `first_bytes`, if the page is at least twice that size and isn't a bundle. The
     /// simulator sizes both parts exactly.
     pub(crate) fn split(self, first_bytes: usize) -> (Self, Option<Self>) {
@@ -168,7 +193,7 @@ impl StatePage {
             Self(Source::Shared { state: state.clone(), from, to, bytes_max, estimate: None })
         };
 
-        if bytes_max >= 2 * first_bytes && self.boot_pages().is_none_or(|pages| pages.len() == 1) {
+        if bytes_max >= 2 * first_bytes && self.page_count() == 1 {
             let mut bytes = 0;
             for entry in self.entries() {
                 if bytes >= first_bytes {
@@ -223,11 +248,11 @@ impl StatePage {
     }
 
     fn bytes_from_totals(&self, id_encoding: IdEncoding) -> Option<usize> {
-        let Source::Shared { state, from, .. } = &self.0 else { return None };
-        let changes = &state.page_totals().pages[state.boot()?.page_of(from.writer)..];
+        let Source::Shared { state, .. } = &self.0 else { return None };
+        let (pages, changes) = self.boot_pages()?;
 
         let mut bytes = 0;
-        for (page, changes) in self.boot_pages()?.iter().zip(changes) {
+        for (page, changes) in pages.iter().zip(changes) {
             bytes += page.bytes + page.member_id_bytes(id_encoding)?;
             if changes.irregular_logs == 0 {
                 bytes = bytes + changes.added_bytes - changes.removed_bytes;
@@ -253,13 +278,17 @@ impl StatePage {
         bytes.sum()
     }
 
-    /// Returns the warm boot pages covering the same range (several for a bundle), or `None` if subdivided.
-    fn boot_pages(&self) -> Option<&[WarmBootPage]> {
+    /// Returns the warm boot pages covering the same range (several for a bundle) and their changes, or `None` if
+    /// subdivided.
+    fn boot_pages(&self) -> Option<(&[WarmBootPage], &[PageChanges])> {
         let Source::Shared { state, from, to, .. } = &self.0 else { return None };
-        let all = state.boot()?.pages();
-        let pages = &all[all.binary_search_by_key(from, |page| start_of(page.first)).ok()?..];
-        let last = pages.iter().position(|page| page.end >= to.writer)?;
-        (start_of(pages[last].end) == *to).then(|| &pages[..=last])
+        let boot = state.boot()?;
+        let first = boot.page_of(from.writer);
+        let last = boot.page_of(NodeId(to.writer.0.checked_sub(1)?));
+
+        let pages = boot.pages().get(first..=last)?;
+        let is_whole = start_of(pages.first()?.first) == *from && start_of(pages.last()?.end) == *to;
+        is_whole.then(|| (pages, &state.page_totals().pages[first..=last]))
     }
 
     /// Returns this range's sizes at warm boot, using `measure` to compress each page.
@@ -273,7 +302,7 @@ impl StatePage {
             let state = Snapshot::new(state.boot().cloned(), None);
             measure(&Self(Source::Shared { state, from, to, bytes_max: 0, estimate: None }))
         };
-        let Some(pages) = self.boot_pages() else { return at_boot(*from, *to) };
+        let Some((pages, _)) = self.boot_pages() else { return at_boot(*from, *to) };
 
         let mut sum = MessageSizes { payload: 0, compressed: 0 };
         for page in pages {
@@ -376,6 +405,11 @@ impl WarmBootPage {
             content_hash: OnceLock::new(),
             sizes: OnceLock::new(),
         }
+    }
+
+    /// The maximum size after these changes.
+    const fn bytes_max_after(&self, changes: &PageChanges) -> usize {
+        self.bytes_max + changes.added_bytes - changes.removed_bytes
     }
 
     fn content_hash(&self, warm: &WarmBoot) -> u64 {

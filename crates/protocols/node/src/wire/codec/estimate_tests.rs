@@ -147,6 +147,15 @@ fn state_estimates_are_unbiased_after_few_and_many_writes() {
     }
 }
 
+fn bundles_of_eight(store: &NodeStore, seed: u64) -> Vec<StatePage> {
+    let mut parts = Vec::new();
+    for mut bundle in store.state().bundles(seed) {
+        parts.extend(std::iter::from_fn(|| bundle.split_bundle(1 << 19)));
+        parts.push(bundle);
+    }
+    parts
+}
+
 #[test]
 #[ignore = "slow: averages thousands of transfers"]
 fn bundles_have_the_writes_and_the_length_of_their_pages() {
@@ -165,13 +174,14 @@ fn bundles_have_the_writes_and_the_length_of_their_pages() {
         }
 
         let pages = store.state().pages(0);
-        let bundles = store.state().bundles(0, 1 << 19);
+        let bundles = bundles_of_eight(&store, 0);
         assert_eq!(bundles.len(), pages.len().div_ceil(8));
+        assert_eq!(bundles.iter().map(StatePage::page_count).sum::<usize>(), pages.len());
         assert!(pages.iter().flat_map(StatePage::entries).eq(bundles.iter().flat_map(StatePage::entries)));
 
         let encoded: usize =
             pages.into_iter().map(|page| message(page).encode(&mut Vec::new()).compressed).sum();
-        let sent = (0..TRANSFERS).flat_map(|seed| store.state().bundles(seed, 1 << 19));
+        let sent = (0..TRANSFERS).flat_map(|seed| bundles_of_eight(&store, seed));
         let estimated = sent.map(|bundle| message(bundle).sizes().compressed).sum();
         let error_percent = Sums { estimated, encoded: encoded * TRANSFERS as usize }.error_percent();
         assert!(error_percent.abs() <= 1.0, "{kind}: {error_percent}%");
