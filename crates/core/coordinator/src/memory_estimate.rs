@@ -12,9 +12,10 @@ use rumormill_scenario::{Boot, Case, FaultKind, Mode, PlannedFault};
 use crate::describe_size;
 
 /// Memory of a process without nodes.
-const PROCESS_BYTES: f64 = 30e6;
+const SIMULATOR_BYTES: f64 = 35e6;
+const REAL_PROCESS_BYTES: f64 = 20e6;
 /// What a process with real nodes adds for the load generator, compression and histograms once there are writes.
-const BUSY_PROCESS_BYTES: f64 = 30e6;
+const BUSY_PROCESS_BYTES: f64 = 40e6;
 
 /// Memory of a real node without connections, and what it adds for stream buffers once there are writes.
 const REAL_NODE_BYTES: f64 = 35e3;
@@ -95,11 +96,7 @@ pub fn check_memory(
 /// Scales the scenario, including its state and its faults, to a cluster of `nodes`.
 fn memory_bytes_at_size(case: &Case, footprint: &Footprint, processes: usize, nodes: usize) -> f64 {
     let scale = nodes as f64 / case.total_nodes() as f64;
-    let is_busy = !case.mode().is_simulated() && case.has_writes();
-    let per_process = PROCESS_BYTES
-        + if is_busy { BUSY_PROCESS_BYTES } else { 0.0 }
-        + scale * case.state_memory_bytes()
-        + written_bytes(case, nodes);
+    let per_process = process_bytes(case) + scale * case.state_memory_bytes() + written_bytes(case, nodes);
 
     let per_node = node_bytes(case, footprint, nodes)
         + write_tracking_bytes(case, nodes)
@@ -109,6 +106,14 @@ fn memory_bytes_at_size(case: &Case, footprint: &Footprint, processes: usize, no
     let per_pair = footprint.member_bytes + faults.fold(0.0, f64::max);
 
     processes as f64 * per_process + nodes as f64 * per_node + (nodes as f64).powi(2) * per_pair
+}
+
+fn process_bytes(case: &Case) -> f64 {
+    match (case.mode().is_simulated(), case.has_writes()) {
+        (true, _) => SIMULATOR_BYTES,
+        (false, false) => REAL_PROCESS_BYTES,
+        (false, true) => REAL_PROCESS_BYTES + BUSY_PROCESS_BYTES,
+    }
 }
 
 /// A node with its connections.

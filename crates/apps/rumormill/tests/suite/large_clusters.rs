@@ -1,8 +1,8 @@
-//! Full-state gossip on more than 300 nodes is simulated unless the user asks for real nodes.
+//! What changes in large clusters: the choice of backend, sampled compression and running out of memory.
 
 use std::path::Path;
 
-use crate::support::{command, normalized_stdout, summary};
+use crate::support::{command, normalized_stdout, result, summary, text};
 
 fn backends(out: &Path) -> Vec<String> {
     let summary = summary(out);
@@ -49,4 +49,39 @@ fn a_sweep_simulates_all_rows_of_its_large_points() {
 
     normalized_stdout(&mut command(dir, "run first/scenario.toml --quiet --out second"), 0);
     assert_eq!(backends(&dir.join("second")), backends(&dir.join("first")));
+}
+
+#[test]
+#[ignore = "slow: simulates over 1,000 nodes"]
+fn sampled_compression_does_not_depend_on_the_threads() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let [one, two] = [1, 2].map(|threads| {
+        let options =
+            "--on sim --nodes 1100 --sync digest --duration 2s --runs 1 --set phases.crash_round=false";
+        let line = format!("run {options} --threads {threads} --quiet --out out{threads}");
+        normalized_stdout(&mut command(dir.path(), &line), 0);
+        text(&result(&dir.path().join(format!("out{threads}")))["event_hash"]).to_owned()
+    });
+    assert_eq!(one, two);
+}
+
+/// macOS doesn't enforce `ulimit -v`.
+#[cfg(target_os = "linux")]
+#[test]
+#[ignore = "slow: fills the memory"]
+fn a_command_stops_before_memory_runs_out_and_keeps_its_finished_runs() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let scenario =
+        "on = 'sim'\nphases.measure = '20s'\nfault = [{ at = '1s', kind = 'restart', nodes = '50%' }]";
+    std::fs::write(dir.path().join("case.toml"), scenario).expect("writable");
+
+    let script =
+        "ulimit -v 500000 && exec \"$0\" run case.toml --nodes 10,1500 --runs 1 --jobs 1 --force --out out";
+    let mut shell = crate::process::clean_command("sh");
+    shell.current_dir(dir.path()).args(["-c", script, crate::support::binary()]);
+    let printed = normalized_stdout(&mut shell, 3);
+    assert!(printed.contains("run out of memory"), "{printed}");
+
+    let rows = &summary(&dir.path().join("out"))["rows"];
+    assert_eq!([0, 1].map(|row| text(&rows[row]["status"])), ["OK", "INVALID"]);
 }

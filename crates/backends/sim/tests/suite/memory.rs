@@ -38,7 +38,7 @@ fn the_estimate_matches_measurements() {
         ("all-to-all", 400, 478.0),
     ] {
         let ratio = ratio("idle", &format!("protocol = '{protocol}'\ncluster.nodes = {nodes}"), measured);
-        assert!((0.9..1.3).contains(&ratio), "{protocol}, {nodes} nodes: {ratio}");
+        assert!((0.95..1.3).contains(&ratio), "{protocol}, {nodes} nodes: {ratio}");
     }
 }
 
