@@ -184,6 +184,7 @@ impl Hunt<'_> {
                 checked => break checked?,
             };
         };
+        variant.preflight()?;
 
         let mut outcome = None;
         simulate_each(&[variant], is_over, |_, run| outcome = Some(run));

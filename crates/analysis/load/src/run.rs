@@ -3,7 +3,7 @@
 use rumormill_coordinator::{Registry, Variant};
 use rumormill_protocol::Error;
 use rumormill_results::{
-    Invocation, LoadStep, Report, Run, Statistic, StepPurpose, Summary, SummaryBuilder, Unit,
+    Invocation, LoadStep, Report, Run, Statistic, StepPurpose, Summary, SummaryBuilder, Unit, code,
     format::{write_rate, writes_per_second},
     metric,
 };
@@ -39,6 +39,7 @@ pub fn measure_and_save(
         progress,
         followed: None,
         failure: None,
+        is_out_of_memory: false,
     };
 
     let count = session.tests.len();
@@ -90,14 +91,15 @@ struct Session<'a> {
     /// The test whose steps the live page shows as one timeline.
     followed: Option<usize>,
     failure: Option<Error>,
+    is_out_of_memory: bool,
 }
 
 impl Session<'_> {
     /// Runs the next step of a test, and returns whether there was one.
     fn advance(&mut self, index: usize) -> bool {
         let test = &self.tests[index];
-        let Some(trial) = test.next_trial().filter(|_| !test.has_failed && !self.progress.interrupted())
-        else {
+        let is_stopped = test.has_failed || self.is_out_of_memory || self.progress.interrupted();
+        let Some(trial) = test.next_trial().filter(|_| !is_stopped) else {
             return false;
         };
 
@@ -124,14 +126,15 @@ impl Session<'_> {
         self.progress.notify(&format!("{label}: {}", describe(&self.steps[row], &run)));
 
         let reasons: Vec<_> = run.verdict.reasons().map(|reason| reason.text.as_str()).collect();
-        let failure = run.stops_command().then(|| Error::failed(reasons.join(" ")));
+        self.is_out_of_memory = run.verdict.has(code::OUT_OF_MEMORY);
+        let lost_host = run.has_lost_host().then(|| Error::failed(reasons.join(" ")));
         let summary = self.summary();
         self.progress.update_summary(&summary);
         self.draft.checkpoint(&summary)?;
         self.draft.save_run(&summary, row, run)?;
 
         self.progress.check_interruption()?;
-        failure.map_or(Ok(()), Err)
+        lost_host.map_or(Ok(()), Err)
     }
 
     /// Shows that a step begins, and returns its label.

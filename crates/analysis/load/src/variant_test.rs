@@ -4,7 +4,7 @@ use rumormill_coordinator::{Registry, Variant};
 use rumormill_protocol::Error;
 use rumormill_results::{
     LimitCause, LoadStep, MetricGroup, Point, Problem, Recording, Run, Severity::Warning, StepPurpose,
-    Threshold, Verdict, metric,
+    Threshold, Verdict, code, metric,
 };
 use rumormill_scenario::{Mode, Setting};
 
@@ -128,6 +128,10 @@ impl<'a> VariantTest<'a> {
             failures.extend(self.check_sample_size(trial));
         }
         let outcome = describe(index, step, run, &failures);
+
+        if run.verdict.has(code::OUT_OF_MEMORY) {
+            self.invalid_step = Some(run.verdict.clone());
+        }
 
         // Leaving a step unrecorded makes it the next one again.
         let may_be_distorted = !outcome.has_passed() || is_light_load && LightLoad::is_slow(run);

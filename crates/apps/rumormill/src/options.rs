@@ -50,7 +50,7 @@ pub(crate) struct BackendOptions {
     /// Split local nodes across this many processes [default: 1]
     #[arg(long, hide_short_help = true, value_name = "P", value_parser = count_up_to(MAX_PROCESSES))]
     pub(crate) processes: Option<usize>,
-    /// Run even if this machine looks too slow, or too short of memory for a simulation
+    /// Run even if this machine looks too slow or too short of memory
     #[arg(long, hide_short_help = true)]
     pub(crate) force: bool,
     /// Simulate whole messages or individual QUIC packets [default: auto]

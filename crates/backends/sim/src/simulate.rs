@@ -6,7 +6,7 @@ use rumormill_coordinator::{
     Interrupted, NoProgress, Progress, Registry, Variant, comparison, max_parallel_runs, pool,
 };
 use rumormill_protocol::Error;
-use rumormill_results::Run;
+use rumormill_results::{Run, code};
 use rumormill_scenario::{BackendKind, Case, key};
 
 use crate::Sim;
@@ -20,7 +20,6 @@ pub fn build_variant(case: Case, registry: &Registry) -> Result<Variant, Error> 
     let mut variant = Variant::new(case, Some(factory), Arc::new(Sim::default()));
 
     comparison::check(slice::from_ref(&variant))?;
-    variant.preflight()?;
     let unused = variant.unused_settings(registry);
     comparison::add_unused_warnings(slice::from_mut(&mut variant), &[unused]);
     Ok(variant)
@@ -37,13 +36,15 @@ pub fn simulate(registry: &Registry, preset: &str, settings: &[&str]) -> Result<
         builder.set(setting)?;
     }
     builder.assign(key::ON, BackendKind::Sim)?;
-    build_variant(builder.finish()?, registry)?.measure_with_origin(registry, &mut NoProgress)
+    let variant = build_variant(builder.finish()?, registry)?;
+    variant.preflight()?;
+    variant.measure_with_origin(registry, &mut NoProgress)
 }
 
 /// Simulates variants in parallel, one thread each.
 ///
 /// Calls `finish` with each variant's index and outcome, in no particular order. Interrupted variants
-/// are skipped.
+/// are skipped, and running out of memory is an error.
 pub fn simulate_each(
     variants: &[Variant],
     interrupted: &Interrupted,
@@ -60,6 +61,13 @@ pub fn simulate_each(
         }
     };
     pool(max_parallel_runs(memory_bytes), variants.len(), simulate, |update| match update {
+        Some((index, Ok(measured))) if measured.verdict.has(code::OUT_OF_MEMORY) => {
+            finish(
+                index,
+                Err(Error::failed("a simulation was about to run out of memory")
+                    .hint("free some memory, or use fewer nodes")),
+            );
+        }
         Some((_, Ok(measured))) if measured.verdict.unfinished => {}
         Some((index, outcome)) => finish(index, outcome),
         None => {}

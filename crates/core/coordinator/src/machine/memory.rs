@@ -16,6 +16,9 @@ pub(super) const ASSUMED_AVAILABLE_BYTES: u64 = 4_000_000_000;
 /// The allocator reserves address space in blocks of this size, so the rest of a limit is of little use.
 const ARENA_BYTES: u64 = 128 << 20;
 
+/// Free address space counts if it has gaps of this size.
+const PROBE_BYTES: usize = 8 << 20;
+
 /// The machine's current memory figures, or `None` if the system doesn't report them.
 pub(super) fn figures() -> Option<System> {
     let mut system = System::new();
@@ -52,10 +55,16 @@ pub(super) fn has_address_space(bytes: u64) -> bool {
     if getrlimit(Resource::As).current.is_none() {
         return true;
     }
-    let mut probe = Vec::<u8>::new();
-    let is_granted = probe.try_reserve_exact(bytes as usize).is_ok();
-    black_box(probe);
-    is_granted
+
+    let mut pieces = Vec::new();
+    for _ in 0..bytes.div_ceil(PROBE_BYTES as u64) {
+        let mut piece = Vec::<u8>::new();
+        if piece.try_reserve_exact(PROBE_BYTES).is_err() {
+            return false;
+        }
+        pieces.push(black_box(piece));
+    }
+    true
 }
 
 /// The page cache is reclaimable, so it counts as free.

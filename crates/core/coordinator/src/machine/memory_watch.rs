@@ -26,13 +26,18 @@ pub struct MemoryWatch {
 struct Trend {
     initial_bytes: u64,
     latest_bytes: u64,
+    /// How much was used up in the last interval.
+    growth_bytes: u64,
 }
 
 impl MemoryWatch {
     /// Starts watching.
     pub fn start() -> Self {
-        let trend =
-            memory::available_bytes().map(|bytes| Trend { initial_bytes: bytes, latest_bytes: bytes });
+        let trend = memory::available_bytes().map(|bytes| Trend {
+            initial_bytes: bytes,
+            latest_bytes: bytes,
+            growth_bytes: 0,
+        });
         Self { trend, read_at: Instant::now(), is_exhausted: false }
     }
 
@@ -49,7 +54,13 @@ impl MemoryWatch {
         self.is_exhausted
     }
 
-    /// Whether [`poll`](Self::poll) has ever said so.
+    /// Announces work that allocates this much without polling. The run has to stop if that doesn't fit.
+    pub(crate) fn expect(&mut self, bytes: u64) {
+        let is_short = memory::available_bytes().is_some_and(|available_bytes| available_bytes < bytes);
+        self.is_exhausted |= is_short;
+    }
+
+    /// Whether the run has to stop.
     pub const fn is_exhausted(&self) -> bool {
         self.is_exhausted
     }
@@ -61,8 +72,10 @@ impl Trend {
         let growth_bytes =
             std::mem::replace(&mut self.latest_bytes, available_bytes).saturating_sub(available_bytes);
         // A single large allocation, such as the initial state, says nothing about the next interval.
+        let lasting_bytes = std::mem::replace(&mut self.growth_bytes, growth_bytes).min(growth_bytes);
+
         let share_bytes = (self.initial_bytes as f64 * RESERVE_FRACTION) as u64;
-        share_bytes + (RESERVE_INTERVALS * growth_bytes).min(4 * share_bytes)
+        share_bytes + (RESERVE_INTERVALS * lasting_bytes).min(4 * share_bytes)
     }
 }
 
@@ -72,7 +85,7 @@ mod tests {
 
     /// Returns the MB that are left when a run stops, if its use of 1,000 MB grows by these amounts.
     fn left_at_stop(growth_mb: impl IntoIterator<Item = u64>) -> Option<u64> {
-        let mut trend = Trend { initial_bytes: 1_000, latest_bytes: 1_000 };
+        let mut trend = Trend { initial_bytes: 1_000, latest_bytes: 1_000, growth_bytes: 0 };
         let mut readings = growth_mb.into_iter().scan(1_000_u64, |left, growth| {
             *left = left.checked_sub(growth).expect("the run stops in time");
             Some(*left)
@@ -91,6 +104,6 @@ mod tests {
 
     #[test]
     fn a_run_that_fits_goes_on() {
-        assert_eq!(left_at_stop([700, 50, 20, 20, 20, 20, 20, 20, 10, 10, 10, 0, 0]), None);
+        assert_eq!(left_at_stop([800, 20, 20, 20, 10, 10, 10, 10, 0, 0]), None);
     }
 }

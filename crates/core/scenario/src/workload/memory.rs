@@ -17,6 +17,12 @@ const MAX_WRITE_COPIES: f64 = 20.0;
 const TRANSFER_COPIES: f64 = 5.0;
 
 impl Case {
+    /// The memory that it takes to build one copy of the initial state, in bytes.
+    pub fn initial_state_memory_bytes(&self) -> f64 {
+        let data = self.stored_data();
+        data.bytes as f64 + data.keys as f64 * KEY_BYTES
+    }
+
     /// The peak memory of the initial state and its copies in one process, in bytes.
     pub fn state_memory_bytes(&self) -> f64 {
         let data = self.stored_data();
