@@ -23,6 +23,8 @@ const MIN_QUIET_TIME: Duration = Duration::from_secs(60);
 pub(crate) struct ConsistencyCollector {
     /// The time of the last write, join or leave, or of the last start or end of a fault.
     changed_at: Option<Time>,
+    /// When a live node was last suspected on a network with poor links.
+    suspected_at: Option<Time>,
     /// The outcome of the final comparison, unless the run ended before it.
     result: Option<Result<Damage, NotChecked>>,
     /// The nodes that received a value with a wrong checksum.
@@ -48,6 +50,11 @@ impl Collector for ConsistencyCollector {
             Observation::FinalState(report) => {
                 self.result = Some(self.validate(at, report, truth));
                 self.size = report.size;
+            }
+            Observation::Reported { event: Event::Suspected(member), .. }
+                if truth.deliveries.has_poor_links && truth.generations.is_up_now(*member) =>
+            {
+                self.suspected_at = self.suspected_at.max(Some(at));
             }
             Observation::Reported { node, event: Event::Corrupted(_) } => {
                 self.corrupted.insert(*node);
@@ -117,7 +124,12 @@ impl ConsistencyCollector {
 
     /// Whether the cluster has been idle for so long that missing writes are no longer in flight.
     fn is_quiet(&self, at: Time, truth: &GroundTruth) -> bool {
-        !is_impaired(truth) && self.idle_time(at, truth) >= truth.deliveries.gap_max().max(MIN_QUIET_TIME)
+        // Views flap during a congestion collapse, so they can all be right for a moment.
+        let has_calmed_down =
+            self.suspected_at.is_none_or(|suspected_at| at.since(suspected_at) >= MIN_QUIET_TIME);
+        has_calmed_down
+            && !is_impaired(truth)
+            && self.idle_time(at, truth) >= truth.deliveries.gap_max().max(MIN_QUIET_TIME)
     }
 
     /// The time since the last write, delivery, membership change or fault.
