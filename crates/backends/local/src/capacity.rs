@@ -213,7 +213,7 @@ mod tests {
         // The cluster needs about 2.1 GB, and 0.9 of 1 GiB is usable.
         let small = Resources { memory_available_bytes: Some(1 << 30), ..machine() };
         let error = rejection(&["cluster.nodes=10000"], false, &small).expect("too little memory");
-        assert!(error.contains("about 4500 nodes fit"), "{error}");
+        assert!(error.contains("about 4600 nodes fit"), "{error}");
         assert_eq!(rejection(&["cluster.nodes=10000"], true, &small), None);
 
         assert_eq!(rejection(&["cluster.nodes=10000"], false, &machine()), None);
