@@ -15,7 +15,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 RESULTS="
 compare 1 the default comparison and its recording (needs pyte)
 partition 1 examples/partition.toml and the screenshot of its report (needs chromium and fonts-inter)
-compare-10000 20 the README's comparison at 10,000 nodes, and its picture (needs chromium and fonts-inter)
+compare-10000 6 the README's comparison at 10,000 nodes, and its picture (needs chromium and fonts-inter)
 classic 5 10,000 nodes that send their full state to one or three peers per second
 failures 2 the sync strategies in a calm cluster, with crashes, in a rolling restart and under churn
 sizes 3 the sync strategies from 10 to 1,000 nodes, at a fixed rate per cluster and per node
