@@ -226,6 +226,9 @@ impl<M: SimTransport> Cluster for SimCluster<M> {
             M::compression_sampler(&self.template).inspect(|sampler| sampler.update());
         }
         self.run_through(until);
+        if self.is_out_of_memory() {
+            self.shards.iter_mut().for_each(|shard| shard.events = Vec::new());
+        }
 
         if let Some(why) = self.external_runtime.as_ref().and_then(|runtime| runtime.failure()) {
             return Err(why);
@@ -253,6 +256,10 @@ impl<M: SimTransport> Cluster for SimCluster<M> {
         for event in self.shards.iter_mut().flat_map(|shard| shard.events.drain(..)) {
             into(event);
         }
+    }
+
+    fn is_out_of_memory(&self) -> bool {
+        self.shards.iter().any(|shard| shard.memory.is_exhausted())
     }
 
     fn packet_log(&self) -> Option<&PacketLog> {

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use rumormill_coordinator::{Action, TimedEvent};
+use rumormill_coordinator::{Action, MemoryWatch, TimedEvent};
 use rumormill_protocol::{ExternalRuntime, NodeId, Time};
 
 use crate::{
@@ -13,6 +13,12 @@ use crate::{
 };
 
 const NEVER: Time = Time(u64::MAX);
+
+/// How many inputs to handle between looks at the memory. A burst can fill it within a simulated millisecond.
+const INPUTS_PER_MEMORY_CHECK: u32 = 256;
+
+/// Events take this many times their own size by the time they are recorded, as their buffers double and are copied.
+const EVENT_COPIES: usize = 4;
 
 /// A subset of the nodes and their pending events. With `s` shards, node `n` is in shard `n % s`.
 pub(crate) struct Shard<M: SimTransport> {
@@ -35,6 +41,8 @@ pub(crate) struct Shard<M: SimTransport> {
     pub(crate) event_hasher: EventHasher,
     /// The packets that a node has just sent.
     buffers: SendBuffers<M::Packet>,
+    pub(crate) memory: MemoryWatch,
+    inputs: u32,
     /// Drives nodes that have their own virtual clock.
     pub(crate) external_runtime: Option<Arc<dyn ExternalRuntime>>,
 }
@@ -53,6 +61,8 @@ impl<M: SimTransport> Shard<M> {
             packet_hasher: EventHasher::default(),
             event_hasher: EventHasher::default(),
             buffers: SendBuffers::default(),
+            memory: MemoryWatch::start(),
+            inputs: 0,
             external_runtime: None,
         }
     }
@@ -63,7 +73,9 @@ impl<M: SimTransport> Shard<M> {
 
     /// Processes all events before `end`.
     pub(crate) fn run_until(&mut self, end: Time) {
-        while let Some(entry) = self.next_before(end) {
+        while self.has_memory()
+            && let Some(entry) = self.next_before(end)
+        {
             let now = entry.at;
             let id = entry.to;
             let index = self.index(id);
@@ -76,6 +88,15 @@ impl<M: SimTransport> Shard<M> {
                 self.flush_node(now, id, index);
             }
         }
+    }
+
+    #[inline]
+    fn has_memory(&mut self) -> bool {
+        self.inputs = self.inputs.wrapping_add(1);
+        if self.inputs.is_multiple_of(INPUTS_PER_MEMORY_CHECK) {
+            self.memory.poll(EVENT_COPIES * size_of_val(&self.events[..]));
+        }
+        !self.memory.is_exhausted()
     }
 
     /// Pops the next event before `end`, after advancing externally driven nodes to its time.

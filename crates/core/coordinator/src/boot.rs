@@ -47,7 +47,7 @@ pub(crate) fn boot(
     let warm = if report.has_joined { case.cluster.seeds.count() } else { contacts.len() };
     let (seeds, others) = contacts.split_at(warm.min(contacts.len()));
     let warm_fraction = seeds.len() as f64 / case.total_nodes() as f64;
-    ticker.memory.expect((warm_fraction * case.initial_state_memory_bytes()) as u64);
+    ticker.memory.expect((warm_fraction * case.initial_state_memory_bytes()) as usize);
     ticker.check_interruption()?;
     let warm_state = Arc::new(warm_boot(case, &contacts));
     let mut progress = BootProgress::new(cluster.now(), contacts.len(), case, report);

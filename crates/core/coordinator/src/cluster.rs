@@ -102,6 +102,12 @@ pub trait Cluster {
     /// Drains the events reported since the last call. They are ordered per node, but not across nodes.
     fn drain_events(&mut self, into: &mut dyn FnMut(TimedEvent));
 
+    /// Whether [`advance_to`](Self::advance_to) gave up because memory was about to run out. The cluster has then
+    /// dropped its pending events, and can only be shut down.
+    fn is_out_of_memory(&self) -> bool {
+        false
+    }
+
     /// The log that all senders report their packets to. Without one, `catch-up-bytes` isn't measured.
     fn packet_log(&self) -> Option<&PacketLog> {
         None

@@ -310,7 +310,7 @@ impl<'a> Ticker<'a> {
 
     /// Returns [`Abort::Interrupted`] if the user wants the run to end, or memory is about to run out.
     pub(crate) fn check_interruption(&mut self) -> Result<(), Abort> {
-        if self.progress.interrupted() && Instant::now() >= self.interruptible_at || self.memory.poll() {
+        if self.progress.interrupted() && Instant::now() >= self.interruptible_at || self.memory.poll(0) {
             return Err(Abort::Interrupted);
         }
         Ok(())
@@ -327,6 +327,9 @@ impl<'a> Ticker<'a> {
             let end = until.min(now + self.step);
             cluster.advance_to(end)?;
             self.progress.clock(end - self.began_at);
+            if cluster.is_out_of_memory() {
+                self.memory.exhaust();
+            }
 
             self.check_interruption()?;
             if cluster.remote().is_some_and(|remote| remote.has_lost_agent()) {

@@ -170,7 +170,7 @@ impl RunningAgent {
         if now_ns >= self.next_report_ns {
             self.next_report_ns = now_ns + REPORT_INTERVAL_NS;
             self.report(now_ns)?;
-            if self.memory.poll() {
+            if self.memory.poll(0) {
                 return Err(Error::failed("it was about to run out of memory"));
             }
         }

@@ -28,11 +28,26 @@ pub(super) fn figures() -> Option<System> {
 
 /// How much more memory this process can use without swapping or exceeding a cgroup limit or `ulimit -v`.
 pub(super) fn available_bytes() -> Option<u64> {
+    available_bytes_within(address_space_headroom_bytes())
+}
+
+/// Whether this process can allocate and use this much more.
+pub(super) fn has_room_for(bytes: u64) -> bool {
+    available_bytes_within(None).is_none_or(|available_bytes| available_bytes >= bytes)
+        && has_address_space(bytes)
+}
+
+/// The memory that this process occupies, or 0 if the system doesn't report it.
+pub(super) fn resident_bytes() -> u64 {
+    process_status().and_then(|status| status.vmrss).unwrap_or(0) * 1_024
+}
+
+fn available_bytes_within(limit_bytes: Option<u64>) -> Option<u64> {
     // On macOS, `available_memory` includes pages that other programs are using.
     let machine = figures().map(|system| system.total_memory().saturating_sub(system.used_memory()));
     let groups = cgroup::directories("memory");
     let headrooms = groups.iter().filter_map(|group| cgroup_headroom_bytes(group));
-    tightest(machine, headrooms.chain(address_space_headroom_bytes()).min().unwrap_or(u64::MAX))
+    tightest(machine, headrooms.chain(limit_bytes).min().unwrap_or(u64::MAX))
 }
 
 fn tightest(machine_bytes: Option<u64>, headroom_bytes: u64) -> Option<u64> {
@@ -46,12 +61,11 @@ fn tightest(machine_bytes: Option<u64>, headroom_bytes: u64) -> Option<u64> {
 /// Subtracts resident rather than virtual memory, most of which the allocator has only reserved for later.
 fn address_space_headroom_bytes() -> Option<u64> {
     let limit_bytes = getrlimit(Resource::As).current?;
-    let resident_kib = process_status().and_then(|status| status.vmrss).unwrap_or(0);
-    Some(limit_bytes.saturating_sub(resident_kib * 1_024 + ARENA_BYTES))
+    Some(limit_bytes.saturating_sub(resident_bytes() + ARENA_BYTES))
 }
 
 /// Whether `ulimit -v` lets us allocate this much. Only the allocator knows how much of its address space is free.
-pub(super) fn has_address_space(bytes: u64) -> bool {
+fn has_address_space(bytes: u64) -> bool {
     if getrlimit(Resource::As).current.is_none() {
         return true;
     }

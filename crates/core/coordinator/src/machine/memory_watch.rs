@@ -24,30 +24,30 @@ pub struct MemoryWatch {
 
 #[derive(Debug)]
 struct Trend {
-    initial_bytes: u64,
-    latest_bytes: u64,
-    /// How much was used up in the last interval.
+    initially_available_bytes: u64,
+    resident_bytes: u64,
+    /// How much this process grew in the last interval.
     growth_bytes: u64,
 }
 
 impl MemoryWatch {
     /// Starts watching.
     pub fn start() -> Self {
-        let trend = memory::available_bytes().map(|bytes| Trend {
-            initial_bytes: bytes,
-            latest_bytes: bytes,
+        let trend = memory::available_bytes().map(|initially_available_bytes| Trend {
+            initially_available_bytes,
+            resident_bytes: memory::resident_bytes(),
             growth_bytes: 0,
         });
         Self { trend, read_at: Instant::now(), is_exhausted: false }
     }
 
-    /// Takes a reading if one is due, and returns whether the run has to stop.
-    pub fn poll(&mut self) -> bool {
+    /// Takes a reading if one is due, and returns whether the run has to stop. `needed_bytes` is what the caller
+    /// knows it will soon allocate.
+    pub fn poll(&mut self, needed_bytes: usize) -> bool {
         if !self.is_exhausted && self.read_at.elapsed() >= INTERVAL {
-            if let Some((trend, available_bytes)) = self.trend.as_mut().zip(memory::available_bytes()) {
-                let reserve_bytes = trend.reserve_bytes(available_bytes);
-                self.is_exhausted =
-                    available_bytes < reserve_bytes || !memory::has_address_space(reserve_bytes);
+            if let Some(trend) = &mut self.trend {
+                let reserve_bytes = trend.reserve_bytes(memory::resident_bytes());
+                self.is_exhausted = !memory::has_room_for(reserve_bytes + needed_bytes as u64);
             }
             self.read_at = Instant::now();
         }
@@ -55,12 +55,17 @@ impl MemoryWatch {
     }
 
     /// Announces work that allocates this much without polling. The run has to stop if that doesn't fit.
-    pub(crate) fn expect(&mut self, bytes: u64) {
-        let is_short = memory::available_bytes().is_some_and(|available_bytes| available_bytes < bytes);
-        self.is_exhausted |= is_short;
+    pub(crate) fn expect(&mut self, bytes: usize) {
+        self.is_exhausted = self.is_exhausted || !memory::has_room_for(bytes as u64);
+    }
+
+    /// Records that another watch has stopped the run.
+    pub(crate) const fn exhaust(&mut self) {
+        self.is_exhausted = true;
     }
 
     /// Whether the run has to stop.
+    #[inline]
     pub const fn is_exhausted(&self) -> bool {
         self.is_exhausted
     }
@@ -68,13 +73,13 @@ impl MemoryWatch {
 
 impl Trend {
     /// Records a reading, and returns how much has to be left to go on until the next one.
-    fn reserve_bytes(&mut self, available_bytes: u64) -> u64 {
+    fn reserve_bytes(&mut self, resident_bytes: u64) -> u64 {
         let growth_bytes =
-            std::mem::replace(&mut self.latest_bytes, available_bytes).saturating_sub(available_bytes);
+            resident_bytes.saturating_sub(std::mem::replace(&mut self.resident_bytes, resident_bytes));
         // A single large allocation, such as the initial state, says nothing about the next interval.
         let lasting_bytes = std::mem::replace(&mut self.growth_bytes, growth_bytes).min(growth_bytes);
 
-        let share_bytes = (self.initial_bytes as f64 * RESERVE_FRACTION) as u64;
+        let share_bytes = (self.initially_available_bytes as f64 * RESERVE_FRACTION) as u64;
         share_bytes + (RESERVE_INTERVALS * lasting_bytes).min(4 * share_bytes)
     }
 }
@@ -85,12 +90,12 @@ mod tests {
 
     /// Returns the MB that are left when a run stops, if its use of 1,000 MB grows by these amounts.
     fn left_at_stop(growth_mb: impl IntoIterator<Item = u64>) -> Option<u64> {
-        let mut trend = Trend { initial_bytes: 1_000, latest_bytes: 1_000, growth_bytes: 0 };
+        let mut trend = Trend { initially_available_bytes: 1_000, resident_bytes: 0, growth_bytes: 0 };
         let mut readings = growth_mb.into_iter().scan(1_000_u64, |left, growth| {
             *left = left.checked_sub(growth).expect("the run stops in time");
             Some(*left)
         });
-        readings.find(|left| *left < trend.reserve_bytes(*left))
+        readings.find(|left| *left < trend.reserve_bytes(1_000 - *left))
     }
 
     #[test]
