@@ -19,6 +19,9 @@ const MAX_OVERFLOW_ONE_IN: usize = 16;
 const MIN_CHANGES_PER_WRITER: usize = 4;
 const MIN_CHANGES: usize = 4_096;
 
+/// Larger logs stay out of a new history, which would keep all their values alive after they are overwritten.
+const MAX_MOVED_LOG_BYTES: usize = 32 * 1024;
+
 /// The logs, mostly as positions in the process's [`History`].
 #[derive(Clone, Debug, Default)]
 pub(super) struct ChangedLogs {
@@ -109,7 +112,11 @@ impl ChangedLogs {
     pub(super) fn renew(&mut self) {
         let mut renewed = Self::new(self.history.as_deref().map(History::replacement));
         for (writer, log) in self.range(ALL_WRITERS) {
-            renewed.intern(writer, Arc::clone(log));
+            if log.bytes() <= MAX_MOVED_LOG_BYTES {
+                renewed.intern(writer, Arc::clone(log));
+            } else {
+                renewed.overflow.insert(writer, Arc::clone(log));
+            }
         }
         *self = renewed;
     }
