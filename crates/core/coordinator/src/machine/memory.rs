@@ -1,14 +1,14 @@
 //! The machine's memory, and the limits on this process's use of it.
 
-use std::{hint::black_box, path::Path};
+use std::{fs, hint::black_box, path::Path};
 
-use rustix::process::{Resource, getrlimit};
+use rustix::{
+    param::page_size,
+    process::{Resource, getrlimit},
+};
 use sysinfo::System;
 
-use super::{
-    cgroup,
-    kernel::{process_status, read_number},
-};
+use super::{cgroup, kernel::read_number};
 
 /// The memory that we assume is available if the system doesn't report it: half of a small laptop's.
 pub(super) const ASSUMED_AVAILABLE_BYTES: u64 = 4_000_000_000;
@@ -37,9 +37,10 @@ pub(super) fn has_room_for(bytes: u64) -> bool {
         && has_address_space(bytes)
 }
 
-/// The memory that this process occupies, or 0 if the system doesn't report it.
-pub(super) fn resident_bytes() -> u64 {
-    process_status().and_then(|status| status.vmrss).unwrap_or(0) * 1_024
+/// The memory that this process occupies, if the system reports it. This is cheap to read.
+pub(super) fn resident_bytes() -> Option<u64> {
+    let pages: u64 = fs::read_to_string("/proc/self/statm").ok()?.split(' ').nth(1)?.parse().ok()?;
+    Some(pages * page_size() as u64)
 }
 
 fn available_bytes_within(limit_bytes: Option<u64>) -> Option<u64> {
@@ -61,7 +62,7 @@ fn tightest(machine_bytes: Option<u64>, headroom_bytes: u64) -> Option<u64> {
 /// Subtracts resident rather than virtual memory, most of which the allocator has only reserved for later.
 fn address_space_headroom_bytes() -> Option<u64> {
     let limit_bytes = getrlimit(Resource::As).current?;
-    Some(limit_bytes.saturating_sub(resident_bytes() + ARENA_BYTES))
+    Some(limit_bytes.saturating_sub(resident_bytes().unwrap_or(0) + ARENA_BYTES))
 }
 
 /// Whether `ulimit -v` lets us allocate this much. Only the allocator knows how much of its address space is free.
@@ -98,8 +99,6 @@ fn cgroup_headroom_bytes(group: &Path) -> Option<u64> {
 
 #[cfg(test)]
 mod tests {
-    use std::fs;
-
     use super::*;
 
     #[test]

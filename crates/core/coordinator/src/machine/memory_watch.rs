@@ -4,8 +4,11 @@ use std::time::{Duration, Instant};
 
 use super::memory;
 
-/// The minimum time between readings, each of which opens a dozen files.
+/// The minimum time between looks at the size of this process.
 const INTERVAL: Duration = Duration::from_millis(100);
+
+/// Reading the available memory opens a dozen files, so it waits until this process needs this much more.
+const MIN_GROWTH_BYTES: u64 = 4 << 20;
 
 /// The fraction of the initially available memory to keep for the end of the run.
 const RESERVE_FRACTION: f64 = 0.05;
@@ -16,9 +19,12 @@ const RESERVE_INTERVALS: u64 = 2;
 /// Watches the available memory during one run.
 #[derive(Debug)]
 pub struct MemoryWatch {
-    /// `None` if the system doesn't report it.
+    /// `None` until the first reading.
     trend: Option<Trend>,
-    read_at: Instant,
+    /// The size of this process at the start, and at the last reading.
+    initial_bytes: u64,
+    checked_bytes: u64,
+    polled_at: Instant,
     is_exhausted: bool,
 }
 
@@ -26,37 +32,53 @@ pub struct MemoryWatch {
 struct Trend {
     initially_available_bytes: u64,
     resident_bytes: u64,
-    /// How much this process grew in the last interval.
+    /// How much this process grew between the last two readings.
     growth_bytes: u64,
 }
 
 impl MemoryWatch {
     /// Starts watching.
     pub fn start() -> Self {
-        let trend = memory::available_bytes().map(|initially_available_bytes| Trend {
-            initially_available_bytes,
-            resident_bytes: memory::resident_bytes(),
-            growth_bytes: 0,
-        });
-        Self { trend, read_at: Instant::now(), is_exhausted: false }
+        let initial_bytes = memory::resident_bytes().unwrap_or(0);
+        Self {
+            trend: None,
+            initial_bytes,
+            checked_bytes: initial_bytes,
+            polled_at: Instant::now(),
+            is_exhausted: false,
+        }
     }
 
     /// Takes a reading if one is due, and returns whether the run has to stop. `needed_bytes` is what the caller
     /// knows it will soon allocate.
     pub fn poll(&mut self, needed_bytes: usize) -> bool {
-        if !self.is_exhausted && self.read_at.elapsed() >= INTERVAL {
-            if let Some(trend) = &mut self.trend {
-                let reserve_bytes = trend.reserve_bytes(memory::resident_bytes());
-                self.is_exhausted = !memory::has_room_for(reserve_bytes + needed_bytes as u64);
-            }
-            self.read_at = Instant::now();
+        if !self.is_exhausted && self.polled_at.elapsed() >= INTERVAL {
+            self.is_exhausted = self.is_short(needed_bytes as u64);
+            self.polled_at = Instant::now();
         }
         self.is_exhausted
     }
 
+    fn is_short(&mut self, needed_bytes: u64) -> bool {
+        let resident_bytes = memory::resident_bytes();
+        if resident_bytes.is_some_and(|bytes| bytes + needed_bytes < self.checked_bytes + MIN_GROWTH_BYTES) {
+            return false;
+        }
+
+        let resident_bytes = resident_bytes.unwrap_or(0);
+        self.checked_bytes = resident_bytes;
+        let used_bytes = resident_bytes.saturating_sub(self.initial_bytes);
+        let trend = self.trend.get_or_insert_with(|| Trend {
+            initially_available_bytes: memory::available_bytes().map_or(0, |bytes| bytes + used_bytes),
+            resident_bytes: self.initial_bytes,
+            growth_bytes: 0,
+        });
+        !memory::has_room_for(trend.reserve_bytes(resident_bytes) + needed_bytes)
+    }
+
     /// Announces work that allocates this much without polling. The run has to stop if that doesn't fit.
     pub(crate) fn expect(&mut self, bytes: usize) {
-        self.is_exhausted = self.is_exhausted || !memory::has_room_for(bytes as u64);
+        self.is_exhausted |= bytes as u64 >= MIN_GROWTH_BYTES && !memory::has_room_for(bytes as u64);
     }
 
     /// Records that another watch has stopped the run.
