@@ -67,7 +67,7 @@ pub struct StateSize {
     pub superseded_bytes: u64,
     /// The keys of nodes that are gone.
     pub orphaned_bytes: u64,
-    /// Tombstones that have done their job.
+    /// Tombstones that have done their job, and the compaction markers that replace them.
     pub tombstone_bytes: u64,
 }
 
@@ -95,7 +95,7 @@ impl StateSize {
                     &mut size.superseded_bytes
                 } else if status.is_gone && !is_multi_writer(key) {
                     &mut size.orphaned_bytes
-                } else if metadata.deletes() {
+                } else if metadata.deletes() || Entry::is_internal_key(key) {
                     &mut size.tombstone_bytes
                 } else {
                     &mut size.live_bytes

@@ -179,6 +179,17 @@ pub struct Entry {
     pub metadata: WriteMetadata,
 }
 
+impl Entry {
+    /// Ends a key that belongs to the protocol. No user can write or read such a key.
+    pub const INTERNAL_SUFFIX: &str = "\0\0";
+
+    /// Whether a key holds the protocol's own bookkeeping, such as a compaction marker.
+    #[inline]
+    pub fn is_internal_key(key: &str) -> bool {
+        key.is_empty() || key.ends_with(Self::INTERNAL_SUFFIX)
+    }
+}
+
 /// A write's tombstone flag and causal context. Plain writes have neither and don't allocate.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct WriteMetadata(Option<Arc<MetadataInner>>);

@@ -116,8 +116,8 @@ pub struct StoredState<'a> {
     /// The initial state, which applies to every writer not listed in `logs`. Nodes that share it are faster
     /// to compare.
     pub boot: Option<&'a Arc<WarmBoot>>,
-    /// Each writer's latest write to each key, with no writer listed twice. Entries with an empty key are
-    /// internal to the protocol and are ignored. Nodes that share a log are also faster to compare.
+    /// Each writer's latest write to each key, with no writer listed twice. Entries with an
+    /// [internal key](Entry::is_internal_key) count as dead data. Nodes that share a log are also faster to compare.
     pub logs: Vec<(NodeId, Cow<'a, Arc<[Entry]>>)>,
 }
 

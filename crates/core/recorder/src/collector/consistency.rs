@@ -85,7 +85,7 @@ impl ConsistencyCollector {
         let dead = [
             (superseded_bytes, "overwritten values of shared keys", "Lower workload.hot_keys"),
             (orphaned_bytes, "the keys of nodes that crashed or left", "Let fewer nodes crash or leave"),
-            (tombstone_bytes, "tombstones", "Lower workload.delete_fraction"),
+            (tombstone_bytes, "tombstones and compaction markers", "Delete fewer keys"),
         ];
 
         let stored_bytes = live_bytes + superseded_bytes + orphaned_bytes + tombstone_bytes;

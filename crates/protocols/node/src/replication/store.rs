@@ -34,7 +34,7 @@ use crate::{
 
 pub(crate) use self::{
     boot::WarmBootState,
-    compaction::{MAX_LISTED_KEYS, MAX_MARKER_BYTES, Scope, is_marker_key},
+    compaction::{MAX_LISTED_KEYS, MAX_MARKER_BYTES, Scope, is_compaction},
     history::Histories,
     journal::are_equal,
     key_index::{ItemPrefix, KeyIndex},
@@ -94,7 +94,7 @@ impl NodeStore {
 
     /// Total size of a writer's values as a reader sees them, excluding compaction markers.
     pub(crate) fn value_bytes(&self, writer: NodeId) -> usize {
-        let values = self.state.view(writer).iter().filter(|entry| !compaction::is_compaction(entry));
+        let values = self.state.view(writer).iter().filter(|entry| !is_compaction(entry));
         patch::with_patches(values).map(|(base, patch)| patch::value_bytes(base, patch)).sum()
     }
 
@@ -120,7 +120,7 @@ impl NodeStore {
         let goes_one_by_one = self.shared_cache.is_some() && writer_entries.len() <= MAX_SHARED_STEPS
             || (JOURNAL_FROM..=MAX_KEYS.saturating_sub(writer_entries.len()))
                 .contains(&self.key_count(writer));
-        if goes_one_by_one && !writer_entries.iter().any(compaction::is_compaction) {
+        if goes_one_by_one && !writer_entries.iter().any(is_compaction) {
             return writer_entries.iter().map(|write| self.apply_shared(write)).collect();
         }
 
@@ -180,7 +180,7 @@ impl NodeStore {
         let mut log = LogBuilder::new(self.state.view(writer), writer_entries.len());
         let mut version = before;
         // Compaction scans the whole log, so do it once per message.
-        let last_marker = writer_entries.iter().rfind(|entry| compaction::is_compaction(entry));
+        let last_marker = writer_entries.iter().rfind(|entry| is_compaction(entry));
 
         for (entry, new) in writer_entries.iter().zip(new) {
             if entry.dot.counter <= version || !log.replace(&entry.key) && log.len() >= MAX_KEYS {

@@ -10,7 +10,7 @@ use rumormill_protocol::{Entry, Key, NodeId, is_multi_writer};
 
 use super::{
     Replication,
-    store::{MAX_KEYS, MAX_LISTED_KEYS, NodeStore, Scope, is_marker_key},
+    store::{MAX_KEYS, MAX_LISTED_KEYS, NodeStore, Scope, is_compaction},
 };
 use crate::{
     node::{Context, NodeLifecycle},
@@ -143,5 +143,5 @@ fn key_hash(entry: &Entry) -> u64 {
 fn are_bulky(tombstones: &[&Entry], store: &NodeStore, me: NodeId) -> bool {
     let bytes = |entry: &Entry| entry.key.len() + entry.value.len();
     let dead_bytes: usize = tombstones.iter().copied().map(bytes).sum();
-    3 * dead_bytes > store.state().view(me).iter().filter(|entry| !is_marker_key(&entry.key)).map(bytes).sum()
+    3 * dead_bytes > store.state().view(me).iter().filter(|entry| !is_compaction(entry)).map(bytes).sum()
 }

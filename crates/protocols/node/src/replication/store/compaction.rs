@@ -16,9 +16,6 @@ use rumormill_protocol::{Entry, Key, Value, is_multi_writer};
 use super::generation_of;
 use crate::util::mix_bytes;
 
-/// Ends the key of a marker for one generation. That would be a patch of a patch, so no user can write or read it.
-const GENERATION_SUFFIX: &str = "\0\0";
-
 /// A collision would let a node that missed a delete keep the key. With 32 bits, that would happen to about one
 /// in 16 nodes that missed the replacement of 16,384 keys.
 type KeyHash = [u8; 8];
@@ -41,17 +38,13 @@ impl Scope {
     pub(super) fn key(self, generation: u64) -> Key {
         match self {
             Self::AllGenerations => "".into(),
-            Self::OwnGeneration => format!("{generation}{GENERATION_SUFFIX}").into(),
+            Self::OwnGeneration => format!("{generation}{}", Entry::INTERNAL_SUFFIX).into(),
         }
     }
 }
 
 pub(crate) fn is_compaction(entry: &Entry) -> bool {
-    is_marker_key(&entry.key)
-}
-
-pub(crate) fn is_marker_key(key: &str) -> bool {
-    key.is_empty() || key.ends_with(GENERATION_SUFFIX)
+    Entry::is_internal_key(&entry.key)
 }
 
 /// Builds a marker's value: the sorted hashes of the keys to keep.

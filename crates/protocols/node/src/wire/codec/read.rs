@@ -9,7 +9,7 @@ use rumormill_protocol::{
 use super::{kind, quorum, reconcile};
 use crate::{
     membership::MemberState,
-    replication::store::{MAX_CONTEXT, MAX_MARKER_BYTES, is_marker_key},
+    replication::store::{MAX_CONTEXT, MAX_MARKER_BYTES},
     util::limits::{MAX_DIGEST_ENTRIES, MEMBERS_PER_MESSAGE},
     wire::{
         Body, Digest, Hello, StateChecksum, Update, Wave,
@@ -263,7 +263,7 @@ fn entry(reader: &mut Reader<'_>, writer: NodeId) -> Result<Entry, DecodeError> 
 
     let key = std::str::from_utf8(reader.take(length as usize)?).map_err(|_| DecodeError::Text)?;
     let deletes = flags & IS_TOMBSTONE > 0;
-    let value_bytes_max = if is_marker_key(key) { MAX_MARKER_BYTES } else { MAX_VALUE_BYTES };
+    let value_bytes_max = if Entry::is_internal_key(key) { MAX_MARKER_BYTES } else { MAX_VALUE_BYTES };
     let value = if deletes { &[] } else { reader.bytes(value_bytes_max)? };
     let context = if flags & HAS_CONTEXT > 0 { context(reader)? } else { Vec::new() };
 
