@@ -372,16 +372,15 @@ def load():
     step = result["rows"][variant["row"]]
     nodes = step["conditions"]["nodes"]
     bound = "≥ " if variant["limited_by"] in ("machine", "coordinator", "generator", "none") else ""
-    deliveries_per_second = step["metrics"]["delivered"] * (nodes - 1)
     cells = [
-        f"{round(deliveries_per_second / result['machine']['cores'], -3):,.0f}",
+        f"{round(variant['peak_deliveries_per_cpu'], -3):,.0f}",
         f"{bound}{rate:,.0f} writes/s ({rate_per_node(rate, nodes)})",
         f"{highest:,.0f} writes/s",
         duration(step["metrics"]["convergence-p99"]),
         variant["limited_by"],
     ]
     head = [
-        "Deliveries/s per core",
+        "Peak deliveries per CPU-second",
         "Sustained rate",
         "Highest passing step",
         "p99 convergence",

@@ -553,6 +553,16 @@ def shallow_queue(args):
     expect_loss(run, f"from {addresses()[1]} ")
 
 
+def full_link(args):
+    """Limits one host's uplink to about 120 values per second. A load test must name it."""
+    on_host(2, "tc qdisc add dev eth0 root tbf rate 1mbit burst 16kb latency 50ms")
+    load = ["load", "--nodes", str(HOSTS), "--rate", "160", "--max-rate", "640", "--duration", "3s"]
+    code, _ = Run(args, [*load, *ssh_options(args.program)], out="load").wait()
+    test = results.summary("load")["load"][0]
+    expect(code == 0 and test["limited_by"] == "link", f"exit code {code}: {test}")
+    expect(test["cause"]["host"] == addresses()[1], f"the cause is {test['cause']}")
+
+
 def expect_loss(run, where):
     code, variant = run.wait()
     expect(code == 3, f"exit code {code}: {run.stderr_lines[-3:]}")
@@ -728,7 +738,7 @@ def slow_host(args):
 
 
 # These checks run one at a time, because the others would take their CPU.
-MEASURING = ["ssh", "slurm", "distance"]
+MEASURING = ["ssh", "slurm", "distance", "full-link"]
 CHECKS = {
     "ssh": ssh,
     "slurm": slurm,
@@ -742,6 +752,7 @@ CHECKS = {
     "loss": loss,
     "large-packets": large_packets,
     "shallow-queue": shallow_queue,
+    "full-link": full_link,
     "no-loss": no_loss,
     "small-mtu": small_mtu,
     "nat": nat,

@@ -167,6 +167,8 @@ fn setting_differences(
         });
         settings.experiment_settings.extend(thresholds.difference("the step threshold"));
 
+        settings.experiment_settings.extend(state_difference(*pair));
+
         if let Some(cap) = cap(pair.new)
             && pair.new.sustained < pair.old.sustained
         {
@@ -177,7 +179,21 @@ fn setting_differences(
     settings
 }
 
-/// The reported step with the settings of the whole test, because the search chose its rate and duration.
+/// Compares the rules that size the state. The time between rewrites follows from the measured latency, so it is a
+/// result and not a setting, and a cap only matters at the rates where it applies.
+fn state_difference(pair: Sides<&LoadResult>) -> Option<String> {
+    let is_capped = pair
+        .iter()
+        .any(|test| test.growing_state.is_some_and(|state| test.highest_passing > state.capped_rate()));
+    let describe = |test: &LoadResult| match test.growing_state {
+        None => "fixed".to_owned(),
+        Some(state) if is_capped => format!("capped at {} keys", units::count(state.keys_max as u64)),
+        Some(_) => "growing with the rate".to_owned(),
+    };
+    pair.map(describe).difference("the state")
+}
+
+/// The reported step with the settings of the whole test, because the search chose its rate, keys and duration.
 fn as_run(summary: &Summary, test: &LoadResult) -> Option<Run> {
     let mut run = summary.reported_step(test)?.restore_run(summary.runs.get(test.row?)?)?;
     run.origin.changed_settings.clone_from(&test.changed_settings);
@@ -189,7 +205,7 @@ fn as_run(summary: &Summary, test: &LoadResult) -> Option<Run> {
 const fn cap(test: &LoadResult) -> Option<&'static str> {
     match test.cause {
         None => Some("--max-rate"),
-        Some(LimitCause::Memory { .. }) => Some("a lack of memory"),
+        Some(LimitCause::Capacity { .. }) => Some("the machine's capacity"),
         Some(_) => None,
     }
 }
@@ -302,7 +318,12 @@ fn layout(
             .map(time)
             .difference("convergence-limit")
     });
-    conditions.extend(distinct(limits).iter().map(|line| Fact::new("differs", line)));
+    let rewrites = pairs.iter().filter_map(|(_, pair)| {
+        Sides { old: pair.old.growing_state?, new: pair.new.growing_state? }
+            .map(|state| time(state.rewrite_seconds))
+            .difference("the time between rewrites of a key")
+    });
+    conditions.extend(distinct(limits.chain(rewrites)).iter().map(|line| Fact::new("differs", line)));
 
     let warnings = warnings(tests);
     let mut table = Table::new("sustained writes/s", ["finding", "change", "old", "new", "highest passing"]);

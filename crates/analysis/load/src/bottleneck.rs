@@ -78,7 +78,9 @@ impl FailedStep {
     /// Determines the cause from the step's failures and the probes run so far.
     pub(crate) fn diagnose(&self, probes: &[Probe]) -> Diagnosis {
         let result = &self.result;
-        let cause = if self.failures.iter().all(|failure| matches!(failure, StepFailure::Superseded { .. })) {
+        let lacks_keys =
+            |failure: &StepFailure| matches!(failure, StepFailure::Superseded { has_enough_keys: false, .. });
+        let cause = if self.failures.iter().all(lacks_keys) {
             LimitCause::Superseded
         } else if !self.failures.iter().any(StepFailure::is_overload) {
             LimitCause::Threshold
@@ -133,6 +135,9 @@ impl FailedStep {
 
             match passed[..] {
                 [] if fraction < UNUSED_FRACTION => {}
+                // It would lose the tie below even if it helped.
+                [] if fraction < BUSY_FRACTION
+                    && helpful.iter().any(|other| self.fraction(*other) >= BUSY_FRACTION) => {}
                 [] => return Diagnosis::NeedsProbe(scaled_resource, self.step.rate),
                 [true] if fraction < BUSY_FRACTION => {
                     return Diagnosis::NeedsProbe(
@@ -163,16 +168,15 @@ impl FailedStep {
 
     /// The busiest of the resources that `scaled_resource` covers.
     fn resource(&self, scaled_resource: ScaledResource) -> (Resource, Option<Busiest>) {
-        let Run { metrics, details, .. } = &self.result;
-        let (resource, metric) = match scaled_resource {
-            ScaledResource::Cpu => (Resource::Cpu, metric::NODE_CPU),
+        let metrics = &self.result.metrics;
+        let resource = match scaled_resource {
+            ScaledResource::Cpu => Resource::Cpu,
             ScaledResource::Link if metrics.number(metric::DOWNLINK) > metrics.number(metric::UPLINK) => {
-                (Resource::Downlink, metric::DOWNLINK)
+                Resource::Downlink
             }
-            ScaledResource::Link => (Resource::Uplink, metric::UPLINK),
+            ScaledResource::Link => Resource::Uplink,
         };
-        let node = details.busiest_nodes.get(&metric.name());
-        (resource, node.map(|&node| Busiest { node, fraction: metrics.or_zero(metric) }))
+        (resource, busiest(&self.result, self.step.rate, resource))
     }
 
     fn fraction(&self, scaled_resource: ScaledResource) -> f64 {
@@ -183,6 +187,17 @@ impl FailedStep {
         let (resource, busiest) = self.resource(scaled_resource);
         LimitCause::Resource { resource, busiest, is_confirmed: !is_real(&self.result) }
     }
+}
+
+/// The node that used the most of a resource in a step at this rate.
+pub(crate) fn busiest(run: &Run, rate: f64, resource: Resource) -> Option<Busiest> {
+    let metric = match resource {
+        Resource::Uplink => metric::UPLINK,
+        Resource::Downlink => metric::DOWNLINK,
+        Resource::Cpu => metric::NODE_CPU,
+    };
+    let node = *run.details.busiest_nodes.get(&metric.name())?;
+    Some(Busiest { node, fraction: run.metrics.or_zero(metric), rate })
 }
 
 /// Returns the scenario with one resource doubled, or unchanged if that resource is unlimited.
@@ -206,10 +221,7 @@ pub(crate) fn invalidated_by(result: &Run) -> Option<String> {
         return Some(format!("Other processes used {:.0}% of the CPU.", fraction * 100.0));
     }
 
-    let mut usages = hosts(result).iter().map(|agent| &agent.load).chain([&result.details.usage]);
-    if usages
-        .any(|usage| usage.machine_busy_fraction.is_some_and(|fraction| fraction > BUSY_WARNING_FRACTION))
-    {
+    if is_machine_busy(result) {
         return None;
     }
 
@@ -219,6 +231,12 @@ pub(crate) fn invalidated_by(result: &Run) -> Option<String> {
         return Some(reason.text.clone());
     }
     generator_cause(result).map(|_| "The load generator fell behind its schedule.".to_owned())
+}
+
+/// Whether this machine or a host was short of CPU time.
+pub(crate) fn is_machine_busy(result: &Run) -> bool {
+    let mut usages = hosts(result).iter().map(|agent| &agent.load).chain([&result.details.usage]);
+    usages.any(|usage| usage.machine_busy_fraction.is_some_and(|fraction| fraction > BUSY_WARNING_FRACTION))
 }
 
 fn is_real(result: &Run) -> bool {

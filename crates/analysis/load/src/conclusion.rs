@@ -72,9 +72,7 @@ fn outcome(
 
     let mut is_intact = true;
     for &index in reported.iter().rev() {
-        let row = &summary.rows[index];
-        is_intact &=
-            !row.metrics.has_lost_data() && !row.warnings.iter().any(|code| code == code::SYNC_BEHIND);
+        is_intact &= !summary.rows[index].metrics.has_lost_data();
 
         // An invalid step is reported only if no rate passed, in which case the test has no valid result.
         let run = &summary.runs[index];
@@ -97,18 +95,23 @@ fn outcome(
         .filter_map(|metric| Some((metric.name(), total(metric)?.ceil() as u64)));
 
     let cause = test.cause();
-    let has_limit =
-        !matches!(cause, None | Some(LimitCause::Coordinator { .. } | LimitCause::Invalidated { .. }));
-    let breaking_point = search.breaking_point();
+    let has_limit = !matches!(
+        cause,
+        None | Some(
+            LimitCause::Coordinator { .. } | LimitCause::Invalidated { .. } | LimitCause::Capacity { .. }
+        )
+    );
     LoadResult {
         variant: test.variant.name.clone(),
         point: test.point.clone(),
         status: if verdict.status == VerdictStatus::Stopped { Status::Stopped } else { Status::Invalid },
         sustained: sustained.unwrap_or(0.0),
-        highest_passing: sustained.map_or(0.0, |rate| breaking_point.map_or(rate, |[low, _]| low.max(rate))),
+        highest_passing: sustained.map_or(0.0, |rate| search.highest_passing(rate)),
         convergence_limit: test.light_load.limit_seconds,
         own_convergence_limit: test.light_load.own_limit_seconds,
-        lowest_failing: breaking_point.filter(|_| has_limit).map(|[_, high]| high),
+        growing_state: test.plan.growing_state,
+        peak_deliveries_per_cpu: test.peak(metric::DELIVERIES_PER_CPU),
+        lowest_failing: search.breaking_point().filter(|_| has_limit).map(|[_, high]| high),
         confirmed: confirmed.is_some(),
         is_comparable: is_finished && confirmed.is_some() && is_intact,
         limited_by: cause.as_ref().map_or(Bottleneck::None, LimitCause::bottleneck),

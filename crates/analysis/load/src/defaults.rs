@@ -4,27 +4,13 @@ use std::time::Duration;
 
 use rumormill_protocol::Error;
 use rumormill_scenario::{
-    BackendKind, Case, Owners, PRESET_AGE, Phases, RUMORMILL, Rate, ScenarioBuilder, TYPICAL_CPU_PER_PACKET,
-    Values, key,
+    BackendKind, Case, Owners, PRESET_AGE, Phases, Rate, ScenarioBuilder, TYPICAL_CPU_PER_PACKET, Values, key,
 };
 
 use crate::plan::{FIRST_RATE, REAL_TIME_LONG_STEP};
 
 /// The size of a value in bytes.
 const WRITE_BYTES: usize = 1_000;
-
-/// The cluster-wide key count. With fewer keys, more writes are superseded in flight.
-const KEYS: usize = 4_096;
-
-/// The cluster-wide state size for rumormill nodes in real time, which reach much higher rates and so need
-/// more keys.
-const REAL_STATE_BYTES: usize = 64_000_000;
-
-/// The key count for full-state sync. A larger state would saturate the default uplink even when idle.
-const FULL_STATE_KEYS: usize = 400;
-
-const MIN_KEYS_PER_NODE: usize = 8;
-const MAX_KEYS_PER_NODE: usize = 1_024;
 
 /// The duration of a long step. It is shorter in real time, where the user has to wait it out.
 const SIMULATED_LONG_STEP: Duration = Duration::from_secs(30);
@@ -35,11 +21,11 @@ const SIMULATED_UPLINK: Rate = Rate { bits_per_second: Some(10_000_000) };
 /// The keys that [`add_defaults`] may set although protocols without state ignore them.
 pub const STATE_KEYS: [&str; 2] = [key::OWNERS.path, key::KEYS_PER_NODE.path];
 
-/// Gives a case the load test's defaults. Pass `has_full_state` if any case uses full-state sync.
+/// Gives a case the load test's defaults.
 ///
 /// # Errors
 /// If the scenario is not valid.
-pub fn add_defaults(builder: &mut ScenarioBuilder, has_full_state: bool) -> Result<(), Error> {
+pub fn add_defaults(builder: &mut ScenarioBuilder) -> Result<(), Error> {
     // Compressible values would hide the limit of a link.
     builder.default_to(key::VALUES, Values::Random)?;
     builder.default_to(key::AGE, PRESET_AGE)?;
@@ -57,23 +43,11 @@ pub fn add_defaults(builder: &mut ScenarioBuilder, has_full_state: bool) -> Resu
     }
 
     if !builder.has_state_size() {
-        let cluster_keys = if has_full_state {
-            FULL_STATE_KEYS
-        } else if !is_simulated
-            && !has_limited_resource(&case)
-            && builder.protocol_names().iter().all(|name| name == RUMORMILL)
-        {
-            KEYS.max(REAL_STATE_BYTES / case.cluster.value_bytes.max(WRITE_BYTES))
-        } else {
-            KEYS
-        };
-
-        let writers = case.writers().len();
-        let keys = cluster_keys.div_ceil(writers).clamp(MIN_KEYS_PER_NODE, MAX_KEYS_PER_NODE);
-        if writers < case.cluster.nodes {
+        if case.writers().len() < case.cluster.nodes {
             builder.default_to(key::OWNERS, Owners::Writers)?;
         }
-        builder.assign(key::KEYS_PER_NODE, keys)?;
+        // Each step chooses its own keys, so the checks before the test assume the smallest state.
+        builder.assign(key::KEYS_PER_NODE, 1)?;
     }
 
     // Scheduled faults, joins and writes must fit in the long step, so don't shorten it if there are any.

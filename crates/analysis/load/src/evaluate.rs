@@ -33,7 +33,7 @@ pub(crate) enum StepFailure {
     Missing { arrived_fraction: f64 },
     Rejected { fraction: f64 },
     GeneratorBehind { writes: u64 },
-    Superseded { fraction: f64 },
+    Superseded { fraction: f64, has_enough_keys: bool },
     TooFewWrites { lossy_rate: f64 },
     Corrupted,
     Unrecorded,
@@ -45,7 +45,7 @@ impl StepFailure {
         !matches!(
             self,
             Self::Threshold { is_latency: false, .. }
-                | Self::Superseded { .. }
+                | Self::Superseded { has_enough_keys: false, .. }
                 | Self::TooFewWrites { .. }
                 | Self::Corrupted
         )
@@ -80,7 +80,7 @@ impl fmt::Display for StepFailure {
             ),
             Self::Corrupted => out.write_str("keys were lost, or values have wrong checksums"),
             Self::Unrecorded => out.write_str("coordinator overloaded"),
-            Self::Superseded { fraction } => write!(out, "{} superseded", units::percent(*fraction)),
+            Self::Superseded { fraction, .. } => write!(out, "{} superseded", units::percent(*fraction)),
         }
     }
 }
@@ -120,7 +120,6 @@ pub(crate) fn failures(
     thresholds: &[Threshold],
 ) -> Vec<StepFailure> {
     let arrived_fraction = result.details.arrived_fraction;
-    let superseded_fraction = result.metrics.or_zero(metric::SUPERSEDED);
     let rejected = result.metrics.or_zero(metric::REJECTED_WRITES);
     let rejected_fraction = rejected / (rejected + result.metrics.or_zero(metric::WRITES)).max(1.0);
 
@@ -151,9 +150,6 @@ pub(crate) fn failures(
     if writes as f64 > step.rate * result.conditions.measured_seconds * MAX_DROPPED {
         failures.push(StepFailure::GeneratorBehind { writes });
     }
-    if superseded_fraction > MAX_SUPERSEDED {
-        failures.push(StepFailure::Superseded { fraction: superseded_fraction });
-    }
     if kind == SubjectKind::Library
         && result.metrics.count(metric::DIVERGED) + result.metrics.count(metric::LOST_KEYS) > 0
     {
@@ -163,6 +159,15 @@ pub(crate) fn failures(
         failures.push(StepFailure::Unrecorded);
     }
     failures
+}
+
+/// Checks that few writes were overwritten in flight. With enough keys for the rate, that only happens if the cluster
+/// is slow, or by chance in a step with few writes, so two standard deviations are allowed for.
+pub(crate) fn superseded(run: &Run, has_enough_keys: bool) -> Option<StepFailure> {
+    let fraction = run.metrics.or_zero(metric::SUPERSEDED);
+    let deviation = (MAX_SUPERSEDED / run.metrics.or_zero(metric::WRITES).max(1.0)).sqrt();
+    let limit = MAX_SUPERSEDED + if has_enough_keys { 2.0 * deviation } else { 0.0 };
+    (fraction > limit).then_some(StepFailure::Superseded { fraction, has_enough_keys })
 }
 
 /// As in `run`, a threshold on a latency fails if samples are missing, unless another one says how many may be.

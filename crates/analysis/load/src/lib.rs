@@ -2,8 +2,9 @@
 //!
 //! Start with [`measure_and_save`], which measures a series of *steps* for each variant of a [`LoadTest`]. A step is
 //! an ordinary run on a fresh cluster, at one write rate. `light_load` finds the latency that the variant needs,
-//! `search` chooses the rates, `plan` builds each step's scenario, and `evaluate` decides whether it passed.
-//! `bottleneck` then diagnoses the limit, and `conclusion` turns the steps into an entry of the summary.
+//! `search` chooses the rates, `state` the keys, `plan` builds each step's scenario, and `evaluate` decides whether
+//! it passed. `bottleneck` and `network` then diagnose the limit, and `conclusion` turns the steps into an entry of
+//! the summary.
 
 mod bottleneck;
 mod conclusion;
@@ -11,9 +12,11 @@ mod defaults;
 mod evaluate;
 mod light_load;
 mod load_test;
+mod network;
 mod plan;
 mod run;
 mod search;
+mod state;
 mod variant_test;
 
 pub use defaults::{STATE_KEYS, add_defaults};

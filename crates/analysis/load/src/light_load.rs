@@ -5,8 +5,8 @@ use std::time::Duration;
 use rumormill_results::{MetricGroup, Run, Statistic, Threshold, metric};
 
 use crate::{
-    plan::{FIRST_RATE, MIN_LATENCIES},
-    search::{NextStep, StepLength, rounded},
+    plan::{FIRST_RATE, MIN_LATENCIES, StepPlan},
+    search::{MIN_RATE, NextStep, StepLength, rounded},
 };
 
 const MIN_LIMIT_SECONDS: f64 = 1.0;
@@ -19,14 +19,19 @@ const FAST: Duration = Duration::from_millis(250);
 
 /// A load isn't light if it uses more of a link or a CPU, because queueing then makes the p99 depend on the seed.
 const MAX_UTILIZATION: f64 = 0.33;
-/// A rate that fails is divided by this, until it is below 1 write/s.
+/// A rate that fails is divided by this, until it is below 1 write/s and the state can't shrink any further.
 const BACKOFF_FACTOR: f64 = 4.0;
 
+#[derive(Clone, Copy)]
 pub(crate) struct LightLoad {
     /// `None` once the latency is known.
     pub(crate) next: Option<NextStep>,
     /// The p99 convergence latency of the last step.
     pub(crate) latency: Option<Duration>,
+    /// Whether the cluster kept up in the last step, so that `latency` is its own and not that of a backlog.
+    pub(crate) has_kept_up: bool,
+    /// Whether any step was too much for the cluster or the machine.
+    pub(crate) has_overloaded: bool,
     /// The p99 that steps may have, or `None` if the user has a threshold on convergence.
     pub(crate) limit_seconds: Option<f64>,
     /// The limit before it was shared with other variants.
@@ -39,6 +44,8 @@ impl LightLoad {
         Self {
             next: Some(NextStep { rate: FIRST_RATE.min(max_rate), length: StepLength::Short, repetition: 0 }),
             latency: None,
+            has_kept_up: false,
+            has_overloaded: false,
             own_limit_seconds: None,
             limit_seconds: (!has_own_limit).then_some(MIN_LIMIT_SECONDS),
         }
@@ -50,9 +57,10 @@ impl LightLoad {
     }
 
     /// Records the outcome of [`next`](Self::next).
-    pub(crate) fn record(&mut self, step: NextStep, run: &Run, has_kept_up: bool) {
+    pub(crate) fn record(&mut self, step: NextStep, run: &Run, has_kept_up: bool, plan: &StepPlan) {
         let p99 = run.metrics.get(metric::CONVERGENCE.at(Statistic::P99)).unwrap_or_default();
         self.latency = Some(Duration::from_millis((p99.number * 1e3).ceil() as u64));
+        self.has_kept_up = has_kept_up && !p99.is_lower_bound;
         self.next = None;
 
         // A slow protocol can seem to fall behind in a step that is too short for it.
@@ -60,19 +68,23 @@ impl LightLoad {
             !has_kept_up && run.conditions.measured_seconds >= p99.number * f64::from(MIN_LATENCIES);
         let needs_longer_step =
             step.length == StepLength::Short && Self::is_slow(run) && self.limit_seconds.is_some();
-        let lighter =
-            (step.rate >= 1.0).then(|| NextStep { rate: rounded(step.rate / BACKOFF_FACTOR), ..step });
-        if needs_longer_step && !is_overloaded {
-            self.next = Some(NextStep { length: StepLength::Medium, ..step });
-        } else if !has_kept_up
-            || p99.is_lower_bound
-            || lighter.is_some() && self.is_raised_by_queueing(run, p99.number)
-        {
+        let lighter = lighter(step, plan);
+        if self.has_kept_up && lighter.is_some() && self.is_raised_by_queueing(run, p99.number) {
             self.next = lighter;
+        } else if needs_longer_step && !is_overloaded {
+            self.next = Some(NextStep { length: StepLength::Medium, ..step });
+        } else if !self.has_kept_up {
+            self.back_off(step, plan);
         } else {
             self.raise_limit((LIMIT_FACTOR * p99.number * 100.0).ceil() / 100.0);
         }
         self.own_limit_seconds = self.limit_seconds;
+    }
+
+    /// Records that [`next`](Self::next) was too much.
+    pub(crate) fn back_off(&mut self, step: NextStep, plan: &StepPlan) {
+        self.has_overloaded = true;
+        self.next = lighter(step, plan);
     }
 
     fn is_raised_by_queueing(&self, run: &Run, p99_seconds: f64) -> bool {
@@ -90,6 +102,13 @@ impl LightLoad {
         let text = format!("convergence-p99 <= {}s", self.limit_seconds?);
         Some(Threshold::parse(&text, false).expect("the limit is a finite number"))
     }
+}
+
+/// The step at the next lower rate, if that is worth trying.
+fn lighter(step: NextStep, plan: &StepPlan) -> Option<NextStep> {
+    let rate = rounded(step.rate / BACKOFF_FACTOR).max(MIN_RATE);
+    let is_lighter = step.rate >= 1.0 || rate < step.rate && plan.can_shrink_state(step.rate);
+    is_lighter.then_some(NextStep { rate, ..step })
 }
 
 /// Whether a threshold replaces the default limit.

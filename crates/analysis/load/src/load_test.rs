@@ -2,10 +2,10 @@
 
 use rumormill_coordinator::{Registry, Variant};
 use rumormill_protocol::{Error, Features};
-use rumormill_results::{MetricGroup, Origin, Threshold, format::write_rate, metric};
+use rumormill_results::{GrowingState, MetricGroup, Origin, Threshold, format::write_rate, metric};
 use rumormill_scenario::{MAX_WRITES_PER_SECOND, Setting, changed_settings, key};
 
-use crate::{light_load::limits_convergence, plan::changes_cluster, search::MIN_RATE};
+use crate::{light_load::limits_convergence, plan::changes_cluster, search::MIN_RATE, state};
 
 /// Settings that the search replaces, and so are omitted from the result.
 const UNLISTED_SETTINGS: [&str; 3] = [key::CRASH_ROUND.path, key::WRITES_PER_SECOND.path, key::WARM_UP.path];
@@ -19,8 +19,8 @@ pub struct LoadTest<'a> {
     pub thresholds: Vec<Threshold>,
     /// The highest rate to try, in writes per second. Defaults to the maximum that a scenario allows.
     pub max_rate: Option<f64>,
-    /// The memory that a step may use on this machine. The search stays below the rates that need more.
-    pub usable_memory_bytes: f64,
+    /// Whether the user or a named workload set the size of the state. Otherwise, it grows with the rate.
+    pub has_fixed_state: bool,
 }
 
 impl LoadTest<'_> {
@@ -81,7 +81,26 @@ impl LoadTest<'_> {
         })
     }
 
-    pub(crate) fn changed_settings(variant: &Variant, registry: &Registry) -> Vec<Setting> {
+    /// The variants as they run in a long step at the starting rate.
+    ///
+    /// # Errors
+    /// If the state of that step is invalid.
+    pub fn first_steps(&self) -> Result<Vec<Variant>, Error> {
+        let first_step = |variant: &Variant| {
+            let Some(state) = self.growing_state(variant) else { return Ok(variant.clone()) };
+            let keys = state::keys_per_node(state, &variant.case, variant.case.workload.writes_per_second);
+            let case = variant.case.derive(|step| step.cluster.keys_per_node = keys)?;
+            Ok(Variant { case, ..variant.clone() })
+        };
+        self.variants.iter().map(first_step).collect()
+    }
+
+    pub(crate) fn growing_state(&self, variant: &Variant) -> Option<GrowingState> {
+        let has_external_code = self.variants.iter().any(|variant| variant.case.subject().is_external());
+        (!self.has_fixed_state).then(|| state::growing_state(&variant.case, has_external_code))
+    }
+
+    pub(crate) fn changed_settings(&self, variant: &Variant, registry: &Registry) -> Vec<Setting> {
         let origin = Origin {
             scenario_toml: variant.case.to_toml(),
             changed_settings: changed_settings(&variant.case, registry.protocols()),
@@ -89,6 +108,7 @@ impl LoadTest<'_> {
         };
         let mut settings = origin.public_settings();
         settings.retain(|setting| !UNLISTED_SETTINGS.contains(&setting.key.as_str()));
+        settings.retain(|setting| self.has_fixed_state || setting.key != key::KEYS_PER_NODE.path);
         settings
     }
 

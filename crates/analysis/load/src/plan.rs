@@ -2,10 +2,15 @@
 
 use std::time::Duration;
 
+use rumormill_coordinator::Settling;
 use rumormill_protocol::Error;
-use rumormill_scenario::{Case, Phases, Scenario, WriteStage};
+use rumormill_results::GrowingState;
+use rumormill_scenario::{Boot, Case, Phases, Scenario, WriteStage};
 
-use crate::search::{NextStep, StepLength};
+use crate::{
+    search::{NextStep, StepLength},
+    state,
+};
 
 /// The starting rate, in writes per second.
 pub(crate) const FIRST_RATE: f64 = 10.0;
@@ -61,6 +66,8 @@ pub(crate) struct StepPlan {
     pub(crate) case: Case,
     pub(crate) is_simulated: bool,
     pub(crate) has_agents: bool,
+    /// `None` if the scenario's state is fixed.
+    pub(crate) growing_state: Option<GrowingState>,
 }
 
 impl StepPlan {
@@ -78,12 +85,36 @@ impl StepPlan {
         with_seed(self.case.seed_of_repetition(repetition)).or_else(|_| with_seed(self.case.run.seed))
     }
 
+    /// Whether a step waits for steady traffic, as far as its scenario is concerned. That takes seconds of the
+    /// user's time, and only a join or an external program leaves more to settle than the warm-up covers.
+    pub(crate) fn settling(&self, next_step: NextStep) -> Settling {
+        let starts_calm = self.case.cluster.boot == Boot::Warm && !self.case.subject().is_external();
+        if self.is_simulated || next_step.is_long() || !starts_calm {
+            Settling::UntilSteady
+        } else {
+            Settling::Skip
+        }
+    }
+
+    /// Whether a lower rate than this one would have a smaller state.
+    pub(crate) fn can_shrink_state(&self, rate: f64) -> bool {
+        self.growing_state.is_some_and(|state| state::keys_per_node(state, &self.case, rate) > 1)
+    }
+
+    /// Whether the state has grown in proportion to this rate.
+    pub(crate) fn has_enough_keys(&self, rate: f64) -> bool {
+        self.growing_state.is_some_and(|state| rate <= state.capped_rate())
+    }
+
     fn configure(&self, step: &mut Scenario, next_step: NextStep, latency: Option<Duration>) {
         let whole_seconds = latency.unwrap_or_default().as_secs_f64().ceil();
         let settling = Duration::from_secs_f64(whole_seconds).clamp(MIN_WARM_UP, MAX_WARM_UP);
 
         if !next_step.is_long() {
             remove_events(step);
+        }
+        if let Some(state) = self.growing_state {
+            step.cluster.keys_per_node = state::keys_per_node(state, &self.case, next_step.rate);
         }
         step.phases.crash_round = false;
         step.phases.warm_up = step.phases.warm_up.max(settling);

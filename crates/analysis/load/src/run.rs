@@ -1,9 +1,9 @@
 //! Measures and saves the steps of all variants.
 
 use rumormill_coordinator::{Registry, Variant};
-use rumormill_protocol::Error;
+use rumormill_protocol::{Error, ErrorKind};
 use rumormill_results::{
-    Invocation, LoadStep, Report, Run, Statistic, StepPurpose, Summary, SummaryBuilder, Unit, code,
+    Invocation, LoadStep, Report, Run, Statistic, StepPurpose, Summary, SummaryBuilder, Unit,
     format::{write_rate, writes_per_second},
     metric,
 };
@@ -12,6 +12,7 @@ use rumormill_sweep::{Destination, Draft, Outcome, SweepProgress, counted};
 use crate::{
     LoadTest,
     conclusion::conclude,
+    state::allow_for_latency,
     variant_test::{Trial, VariantTest},
 };
 
@@ -39,7 +40,6 @@ pub fn measure_and_save(
         progress,
         followed: None,
         failure: None,
-        is_out_of_memory: false,
     };
 
     let count = session.tests.len();
@@ -48,7 +48,7 @@ pub fn measure_and_save(
     for index in 0..count {
         while session.tests[index].light_load.next.is_some() && session.advance(index) {}
     }
-    share_limits(&mut session.tests);
+    share_light_loads(&mut session.tests);
     for index in 0..count {
         session.progress.set_next_run_end((index + 1) as f64 / count as f64);
         while session.advance(index) {}
@@ -63,17 +63,22 @@ pub fn measure_and_save(
     Ok(session.draft.finish(report, session.builder.histograms(), is_complete, session.failure))
 }
 
-/// Gives all variants that face the same conditions the largest of their limits, so that their rates are
-/// comparable.
-fn share_limits(tests: &mut [VariantTest<'_>]) {
-    let limits: Vec<_> = tests
-        .iter()
-        .filter_map(|test| Some((test.point.without_node_settings(), test.light_load.limit_seconds?)))
-        .collect();
+/// Gives all variants that face the same conditions the convergence limit and the state that the slowest one needs, so
+/// that their rates are comparable.
+fn share_light_loads(tests: &mut [VariantTest<'_>]) {
+    let light_loads: Vec<_> =
+        tests.iter().map(|test| (test.point.without_node_settings(), test.light_load)).collect();
     for test in tests {
         let own = test.point.without_node_settings();
-        for (_, limit) in limits.iter().filter(|(point, _)| point.agrees_with(&own)) {
-            test.light_load.raise_limit(*limit);
+        for (_, light_load) in light_loads.iter().filter(|(point, _)| point.agrees_with(&own)) {
+            if let Some(limit) = light_load.limit_seconds {
+                test.light_load.raise_limit(limit);
+            }
+            if let Some(state) = &mut test.plan.growing_state
+                && let Some(latency) = light_load.latency.filter(|_| light_load.has_kept_up)
+            {
+                allow_for_latency(state, latency);
+            }
         }
     }
 }
@@ -91,14 +96,13 @@ struct Session<'a> {
     /// The test whose steps the live page shows as one timeline.
     followed: Option<usize>,
     failure: Option<Error>,
-    is_out_of_memory: bool,
 }
 
 impl Session<'_> {
     /// Runs the next step of a test, and returns whether there was one.
     fn advance(&mut self, index: usize) -> bool {
         let test = &self.tests[index];
-        let is_stopped = test.has_failed || self.is_out_of_memory || self.progress.interrupted();
+        let is_stopped = test.has_failed || self.progress.interrupted();
         let Some(trial) = test.next_trial().filter(|_| !is_stopped) else {
             return false;
         };
@@ -117,24 +121,51 @@ impl Session<'_> {
     fn measure(&mut self, index: usize, trial: &Trial) -> Result<(), Error> {
         let variant = self.tests[index].variant_for(trial)?;
         let label = self.announce(index, trial);
+        if let Err(shortage) = variant.backend.check_capacity(&variant) {
+            return self.record_oversized(index, trial, &label, shortage);
+        }
+
         let row = self.add_row(index, &variant, trial.step.rate)?;
-
         let measured = variant.measure_with_origin(self.registry, self.progress);
-        let run = measured.inspect_err(|_| self.builder.add_failure(row))?;
+        let run = match measured.inspect_err(|_| self.builder.add_failure(row)) {
+            // Only an agent knows whether its host is large enough.
+            Err(shortage) if shortage.kind == ErrorKind::Input => {
+                return self.record_oversized(index, trial, &label, shortage);
+            }
+            other => other?,
+        };
         self.builder.add(row, &run);
-        self.steps[row] = self.tests[index].record(index, trial, &run);
-        self.progress.notify(&format!("{label}: {}", describe(&self.steps[row], &run)));
 
-        let reasons: Vec<_> = run.verdict.reasons().map(|reason| reason.text.as_str()).collect();
-        self.is_out_of_memory = run.verdict.has(code::OUT_OF_MEMORY);
-        let lost_host = run.has_lost_host().then(|| Error::failed(reasons.join(" ")));
+        let ending = if run.is_out_of_memory() {
+            let shortage = Error::failed("the step was about to run out of memory")
+                .hint("free some memory, or use fewer nodes or smaller values");
+            self.record_oversized(index, trial, &label, shortage)
+        } else {
+            self.steps[row] = self.tests[index].record(index, trial, &run);
+            self.progress.notify(&format!("{label}: {}", describe(&self.steps[row], &run)));
+
+            let reasons: Vec<_> = run.verdict.reasons().map(|reason| reason.text.as_str()).collect();
+            if run.has_lost_host() { Err(Error::failed(reasons.join(" "))) } else { Ok(()) }
+        };
+
         let summary = self.summary();
         self.progress.update_summary(&summary);
         self.draft.checkpoint(&summary)?;
         self.draft.save_run(&summary, row, run)?;
 
         self.progress.check_interruption()?;
-        lost_host.map_or(Ok(()), Err)
+        ending
+    }
+
+    fn record_oversized(
+        &mut self,
+        index: usize,
+        trial: &Trial,
+        label: &str,
+        shortage: Error,
+    ) -> Result<(), Error> {
+        self.progress.notify(&format!("{label}: doesn't fit ({})", shortage.message));
+        self.tests[index].record_oversized(trial, shortage)
     }
 
     /// Shows that a step begins, and returns its label.

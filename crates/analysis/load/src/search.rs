@@ -104,6 +104,11 @@ impl RateSearch {
         }
     }
 
+    /// Starts at this rate if it is lower, because a higher one is known to fail.
+    pub(crate) const fn start_at_most_at(&mut self, rate: f64) {
+        self.first_rate = self.first_rate.min(rate);
+    }
+
     pub(crate) fn record(&mut self, step: NextStep, outcome: &LoadStep) {
         let peak_utilization =
             outcome.link_utilization.into_iter().chain(outcome.cpu_utilization).reduce(f64::max);
@@ -164,6 +169,11 @@ impl RateSearch {
         let lowest = self.lowest_failed()?;
         let high = self.failed().filter(|rate| *rate > lowest).fold(high, f64::min);
         Some([self.highest_passed(is_thorough).unwrap_or(0.0), high])
+    }
+
+    /// The lower end of the [breaking point](Self::breaking_point), but at least `sustained`.
+    pub(crate) fn highest_passing(&self, sustained: f64) -> f64 {
+        self.breaking_point().map_or(sustained, |[low, _]| low.max(sustained))
     }
 
     /// The highest passing rate below all failures, whether confirmed or not.

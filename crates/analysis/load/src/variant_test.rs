@@ -1,31 +1,27 @@
 //! The load test of one variant: which step comes next, and what the finished ones have shown.
 
-use rumormill_coordinator::{Registry, Variant};
+use rumormill_coordinator::{Registry, Settling, Variant};
 use rumormill_protocol::Error;
 use rumormill_results::{
-    LimitCause, LoadStep, MetricGroup, Point, Problem, Recording, Run, Severity::Warning, StepPurpose,
-    Threshold, Verdict, code, metric,
+    Busiest, LimitCause, LoadStep, Metric, MetricGroup, Point, Problem, Recording, Resource, Run,
+    Severity::Warning, StepPurpose, Threshold, Verdict, metric,
 };
-use rumormill_scenario::{Mode, Setting};
+use rumormill_scenario::Setting;
 
 use crate::{
     LoadTest,
-    bottleneck::{Diagnosis, FailedStep, Probe, ScaledResource, invalidated_by, with_scaled_resource},
+    bottleneck::{
+        Diagnosis, FailedStep, Probe, ScaledResource, busiest, invalidated_by, with_scaled_resource,
+    },
     evaluate::{self, StepFailure, describe},
-    light_load::LightLoad,
+    light_load::{LightLoad, limits_convergence},
+    network::NetworkLosses,
     plan::{CONCLUSIVE_WRITES, StepPlan},
-    search::{NextStep, RateSearch, StepLength, rounded},
+    search::{NextStep, RateSearch},
 };
 
 /// The maximum number of disturbed steps to repeat, since a busy machine would disturb all of them.
 const MAX_RETRIES: usize = 4;
-
-/// A rate is tried only if this multiple of it would fit in memory. That leaves room for the backlog of an
-/// overloaded step, and for the diagnosis, which runs at a higher rate.
-const RATE_HEADROOM: f64 = 2.0;
-
-/// A step needs more memory than a run on its own, because the earlier steps have fragmented the heap.
-const FRAGMENTATION_FACTOR: f64 = 1.25;
 
 pub(crate) struct VariantTest<'a> {
     pub(crate) variant: &'a Variant,
@@ -39,14 +35,18 @@ pub(crate) struct VariantTest<'a> {
     pub(crate) search: RateSearch,
     /// Whether a step ended with an error instead of a result.
     pub(crate) has_failed: bool,
-    plan: StepPlan,
-    /// Set if memory lowered the highest rate to try.
-    memory_limit: Option<LimitCause>,
+    pub(crate) plan: StepPlan,
     /// The verdict of the invalid step that ended the test.
     invalid_step: Option<Verdict>,
 
+    /// The rate and the result of each step of the search that passed.
+    passed_steps: Vec<(f64, Run)>,
     failed_steps: Vec<FailedStep>,
+    /// The rate of each step of the search that didn't fit, with the reason.
+    oversized_steps: Vec<(f64, String)>,
     probes: Vec<Probe>,
+    has_oversized_probe: bool,
+    network: NetworkLosses,
     /// One reason for each failed step that a problem of the harness or the machine disturbed.
     disturbances: Vec<String>,
 }
@@ -64,33 +64,34 @@ impl<'a> VariantTest<'a> {
         let is_simulated = variant.case.mode().is_simulated();
         let has_agents = variant.backend.recordable_writes_per_second(&variant.case).is_some();
         let first_rate = variant.case.workload.writes_per_second;
-        let plan = StepPlan { case: variant.case.clone(), is_simulated, has_agents };
-
-        let usable_bytes = test.usable_memory_bytes;
-        let max_rate = highest_fitting_rate(variant, &plan, test.last_rate(), usable_bytes);
+        let max_rate = test.last_rate();
+        let growing_state = test.growing_state(variant);
 
         Self {
             variant,
             point: &variant.point,
-            changed_settings: LoadTest::changed_settings(variant, registry),
+            changed_settings: test.changed_settings(variant, registry),
             light_load: LightLoad::new(max_rate, &step_thresholds),
             step_thresholds,
             rate_thresholds,
             search: RateSearch::new(first_rate, max_rate, is_simulated),
             has_failed: false,
-            plan,
-            memory_limit: (max_rate < test.last_rate()).then_some(LimitCause::Memory { usable_bytes }),
+            plan: StepPlan { case: variant.case.clone(), is_simulated, has_agents, growing_state },
             invalid_step: None,
 
+            passed_steps: Vec::new(),
             failed_steps: Vec::new(),
+            oversized_steps: Vec::new(),
             probes: Vec::new(),
+            has_oversized_probe: false,
+            network: NetworkLosses::default(),
             disturbances: Vec::new(),
         }
     }
 
     /// `None` once both the search and the diagnosis are complete.
     pub(crate) fn next_trial(&self) -> Option<Trial> {
-        if self.invalid_step.is_some() {
+        if self.invalid_step.is_some() || self.has_oversized_probe {
             return None;
         }
 
@@ -110,7 +111,31 @@ impl<'a> VariantTest<'a> {
         if let Some(resource) = trial.scaled_resource {
             case = with_scaled_resource(&case, resource)?;
         }
-        Ok(Variant { case, ..self.variant.clone() })
+
+        // The traffic of the boot could fail a threshold on bandwidth, but not one on convergence.
+        let only_times_writes = self.step_thresholds.iter().all(limits_convergence);
+        let settling = if only_times_writes { self.plan.settling(trial.step) } else { Settling::UntilSteady };
+        Ok(Variant { case, settling, may_overload: true, ..self.variant.clone() })
+    }
+
+    /// Records that a trial doesn't fit on the machine or the hosts, which makes its rate a ceiling for the search.
+    ///
+    /// # Errors
+    /// Returns `shortage` if there is no lower rate to fall back on.
+    pub(crate) fn record_oversized(&mut self, trial: &Trial, shortage: Error) -> Result<(), Error> {
+        let can_continue = if trial.scaled_resource.is_some() {
+            self.has_oversized_probe = true;
+            true
+        } else if self.light_load.next.is_some() {
+            self.light_load.back_off(trial.step, &self.plan);
+            self.light_load.next.is_some()
+        } else {
+            let problems = vec![shortage.message.clone()];
+            self.search.record(trial.step, &LoadStep { problems, ..LoadStep::default() });
+            self.oversized_steps.push((trial.step.rate, shortage.message.clone()));
+            self.search.next().is_some() || self.search.sustained().is_some()
+        };
+        if can_continue { Ok(()) } else { Err(shortage) }
     }
 
     /// Records the result of a trial. `index` is that of this test in the summary.
@@ -129,9 +154,7 @@ impl<'a> VariantTest<'a> {
         }
         let outcome = describe(index, step, run, &failures);
 
-        if run.verdict.has(code::OUT_OF_MEMORY) {
-            self.invalid_step = Some(run.verdict.clone());
-        }
+        self.network.record(step.rate, run);
 
         // Leaving a step unrecorded makes it the next one again.
         let may_be_distorted = !outcome.has_passed() || is_light_load && LightLoad::is_slow(run);
@@ -147,7 +170,10 @@ impl<'a> VariantTest<'a> {
         }
 
         if is_light_load {
-            self.light_load.record(step, run, outcome.has_passed());
+            self.light_load.record(step, run, outcome.has_passed(), &self.plan);
+            if self.light_load.has_overloaded && self.light_load.has_kept_up {
+                self.search.start_at_most_at(step.rate);
+            }
 
             // Usually this is also the first step of the search.
             let starts_search = self.light_load.next.is_none()
@@ -169,8 +195,10 @@ impl<'a> VariantTest<'a> {
             return LoadStep { purpose: StepPurpose::Diagnosis, ..outcome };
         }
 
-        if !outcome.has_passed() {
-            let result = Run { recording: Recording::default(), ..run.clone() };
+        let result = Run { recording: Recording::default(), ..run.clone() };
+        if outcome.has_passed() {
+            self.passed_steps.push((step.rate, result));
+        } else {
             self.failed_steps.push(FailedStep { step, result, failures });
         }
         self.search.record(step, &outcome);
@@ -180,6 +208,7 @@ impl<'a> VariantTest<'a> {
     fn failures(&self, step: NextStep, run: &Run) -> Vec<StepFailure> {
         let mut failures =
             evaluate::failures(self.variant.case.subject().kind, step, run, &self.all_step_thresholds());
+        failures.extend(evaluate::superseded(run, self.plan.has_enough_keys(step.rate)));
         if failures.is_empty() {
             failures.extend(evaluate::missing_samples(run, &self.step_thresholds));
         }
@@ -200,6 +229,10 @@ impl<'a> VariantTest<'a> {
     }
 
     fn is_worth_repeating(&mut self, failed: &Run) -> bool {
+        if NetworkLosses::affect(failed) {
+            return self.network.is_retrying();
+        }
+
         let Some(reason) = invalidated_by(failed) else { return false };
         self.disturbances.push(reason);
         self.disturbances.len() <= MAX_RETRIES
@@ -218,18 +251,48 @@ impl<'a> VariantTest<'a> {
 
     /// What limits the rate. `None` if `--max-rate` does, or if the test is incomplete.
     pub(crate) fn cause(&self) -> Option<LimitCause> {
+        let rate = self.search.lowest_failed()?;
         let Some(failed) = self.lowest_failed() else {
-            return self.search.sustained().and(self.memory_limit.clone());
+            let (_, reason) = self.oversized_steps.iter().rfind(|(oversized, _)| *oversized == rate)?;
+            return Some(LimitCause::Capacity { rate, reason: reason.clone() });
         };
-        match failed.diagnose(&self.probes) {
-            Diagnosis::Found(cause) => Some(cause),
-            Diagnosis::NeedsProbe(..) => None,
-        }
+
+        let cause = match failed.diagnose(&self.probes) {
+            Diagnosis::Found(cause) => cause,
+            Diagnosis::NeedsProbe(..) => self.has_oversized_probe.then_some(LimitCause::Unknown)?,
+        };
+        Some(match (cause, self.network.full_link()) {
+            // Flow control can turn a full link into latency before it loses anything.
+            (cause, Some(link)) if cause == LimitCause::Unknown || NetworkLosses::affect(&failed.result) => {
+                link.clone()
+            }
+            // An overloaded cluster may thrash and leave the resource idle, so quote a step that passed.
+            (LimitCause::Resource { resource, busiest, is_confirmed }, _) => LimitCause::Resource {
+                resource,
+                busiest: self.busiest_passing(resource).or(busiest),
+                is_confirmed,
+            },
+            (cause, _) => cause,
+        })
+    }
+
+    /// The highest use of a resource at the highest passing rate.
+    fn busiest_passing(&self, resource: Resource) -> Option<Busiest> {
+        let highest = self.search.highest_passing(self.search.sustained()?);
+        let steps = self.passed_steps.iter().filter(|(rate, _)| *rate == highest);
+        let nodes = steps.filter_map(|(rate, run)| busiest(run, *rate, resource));
+        nodes.max_by(|left, right| left.fraction.total_cmp(&right.fraction))
+    }
+
+    /// The highest value of a metric in a step that passed.
+    pub(crate) fn peak(&self, metric: Metric) -> Option<f64> {
+        self.passed_steps.iter().filter_map(|(_, run)| run.metrics.number(metric)).reduce(f64::max)
     }
 
     /// The problems of the test as a whole. It counts as stopped until it has finished.
     pub(crate) fn verdict(&self) -> Verdict {
-        if let Some(verdict) = &self.invalid_step {
+        let constant_loss = self.network.constant_loss().filter(|_| self.next_trial().is_none());
+        if let Some(verdict) = self.invalid_step.as_ref().or(constant_loss) {
             return verdict.clone();
         }
 
@@ -245,28 +308,4 @@ impl<'a> VariantTest<'a> {
         });
         [self.next_trial().map(|_| ending), disturbed].into_iter().flatten().collect()
     }
-}
-
-/// The highest rate up to `max_rate` at which a step of any length fits in memory, to within 10%. It is at least
-/// the starting rate, which the backend has already checked.
-fn highest_fitting_rate(variant: &Variant, plan: &StepPlan, max_rate: f64, usable_bytes: f64) -> f64 {
-    // Each agent checks the memory of its own host.
-    if variant.case.mode() == Mode::Hosts {
-        return max_rate;
-    }
-
-    let fits = |rate: f64| {
-        let step = NextStep { rate: rate * RATE_HEADROOM, length: StepLength::Long, repetition: 0 };
-        let needs = plan.step_case(step, None).map(|case| Variant { case, ..variant.clone() }.needs());
-        needs
-            .unwrap_or_default()
-            .memory_bytes
-            .is_none_or(|bytes| bytes * FRAGMENTATION_FACTOR <= usable_bytes)
-    };
-    let first_rate = variant.case.workload.writes_per_second;
-    let mut rate = max_rate;
-    while rate > first_rate && !fits(rate) {
-        rate = rounded(rate * 0.9);
-    }
-    rate.max(first_rate)
 }

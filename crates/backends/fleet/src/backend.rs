@@ -66,8 +66,11 @@ impl Fleet {
     }
 
     /// Checks that this process can record the deliveries of all hosts.
-    fn check_recording(&self, case: &Case) -> Result<(), Error> {
-        if self.host.force || case.peak_writes_per_second() <= recordable_writes_per_second(case) {
+    fn check_recording(&self, Variant { case, may_overload, .. }: &Variant) -> Result<(), Error> {
+        if self.host.force
+            || *may_overload
+            || case.peak_writes_per_second() <= recordable_writes_per_second(case)
+        {
             return Ok(());
         }
         Err(Error::input(recording_limit(case)).hint("lower `--rate`, or pass `--force` to run anyway"))
@@ -146,7 +149,8 @@ impl Fleet {
             inputs: inputs::encode(&variant.case),
             shards: self.shards(nodes, cores()),
             nodes,
-            host: (!self.is_local()).then(|| self.host.clone()),
+            host: (!self.is_local())
+                .then(|| HostOptions { may_overload: variant.may_overload, ..self.host.clone() }),
             wait: self.wait,
             will_never_start: Box::new(move || pods.as_deref().is_some_and(PodGuard::will_never_start)),
             interrupted: progress.interruption(),
@@ -216,7 +220,7 @@ impl Backend for Fleet {
         let agents = self.launcher.agents();
         check_processes(agents, variant.case.cluster.nodes)?;
         self.check_descriptors()?;
-        self.check_recording(&variant.case)?;
+        self.check_recording(variant)?;
 
         let needed = variant.case.total_nodes().div_ceil(agents.max(1)) + SpareSockets::COUNT;
         match self.host.ports.filter(|ports| ports.count() < needed) {

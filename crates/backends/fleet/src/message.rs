@@ -206,4 +206,6 @@ pub struct HostOptions {
     pub interface: Option<Interface>,
     /// Run even if the host is estimated to be too small.
     pub force: bool,
+    /// Run even if its CPU is estimated to be too slow. Each run sets this from its variant.
+    pub may_overload: bool,
 }

@@ -30,7 +30,8 @@ impl Capacity {
         let case = &variant.case;
         check_processes(self.processes, case.cluster.nodes)?;
         let footprint = variant.require_factory()?.footprint(case);
-        self.examine(case, &footprint, &Resources::current(), self.packet_cost())
+        let cost = (!variant.may_overload).then(|| self.packet_cost());
+        self.examine(case, &footprint, &Resources::current(), cost)
     }
 
     /// Estimates what all processes together need at the variant's highest write rate.
@@ -55,13 +56,13 @@ impl Capacity {
         if self.force { PacketCost::REFERENCE } else { PacketCost::current() }
     }
 
-    /// Checks the definite limits before the estimates.
+    /// Checks the definite limits before the estimates. Without a `cost`, any CPU is enough.
     fn examine(
         &self,
         case: &Case,
         footprint: &Footprint,
         machine: &Resources,
-        cost: PacketCost,
+        cost: Option<PacketCost>,
     ) -> Result<(), Error> {
         check_descriptors(case, self.processes, machine)?;
         check_addresses(case, machine)?;
@@ -70,7 +71,7 @@ impl Capacity {
         }
 
         check_memory(case, footprint, self.processes, machine.usable_memory_bytes())?;
-        estimate::required_cores(case, footprint, cost)
+        cost.and_then(|cost| estimate::required_cores(case, footprint, cost))
             .map_or(Ok(()), |needed| check_cores(case, needed, machine))
     }
 }
@@ -180,7 +181,7 @@ mod tests {
         let capacity = Capacity { processes: 1, force };
         let scenario = scenario(settings);
         capacity
-            .examine(&scenario, &footprint(&scenario), machine, SLOW_MACHINE)
+            .examine(&scenario, &footprint(&scenario), machine, Some(SLOW_MACHINE))
             .err()
             .map(|failure| failure.to_string())
     }

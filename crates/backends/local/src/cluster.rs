@@ -346,6 +346,13 @@ impl Cluster for LocalCluster {
     }
 
     fn query_state(&mut self, query: &StateQuery) -> Result<StateReport, Error> {
+        // Nodes that are still catching up could keep this going, so allow one round per writer.
+        for _ in &query.writers {
+            if !self.read_nodes(|_, node| node.lifecycle.prepare_state())?.contains(&true) {
+                break;
+            }
+        }
+
         let shared = Arc::new(query.clone());
         let readers = self.node_query(move |reader, _, node| node.lifecycle.read_state(&shared, reader))?;
         Ok(readers.into_iter().map(|reader| reader.finish(query)).collect())

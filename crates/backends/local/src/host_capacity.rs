@@ -18,12 +18,13 @@ pub struct HostCapacityCheck {
 }
 
 impl HostCapacityCheck {
-    /// Checks that the agent's nodes fit on this machine.
+    /// Checks that the agent's nodes fit on this machine. If they `may_overload` it, any CPU is enough.
     ///
     /// # Errors
     /// Fails if a resource is insufficient. The message is meant to follow the agent's name.
-    pub fn check(self, case: &Case, footprint: &Footprint) -> Result<(), Error> {
-        self.rejection(case, footprint, &Resources::current(), PacketCost::current()).map_or(Ok(()), Err)
+    pub fn check(self, case: &Case, footprint: &Footprint, may_overload: bool) -> Result<(), Error> {
+        let cost = (!may_overload).then(PacketCost::current);
+        self.rejection(case, footprint, &Resources::current(), cost).map_or(Ok(()), Err)
     }
 
     /// Estimates what each host needs, assuming that it resembles this machine.
@@ -48,7 +49,7 @@ impl HostCapacityCheck {
         case: &Case,
         footprint: &Footprint,
         machine: &Resources,
-        cost: PacketCost,
+        cost: Option<PacketCost>,
     ) -> Option<Error> {
         let agents = self.agents as f64;
         let nodes = case.total_nodes().div_ceil(self.agents);
@@ -82,7 +83,7 @@ impl HostCapacityCheck {
             );
         }
 
-        let cores = estimate::required_cores(case, footprint, cost)? / agents;
+        let cores = estimate::required_cores(case, footprint, cost?)? / agents;
         if cores <= machine.cores * BUSY_SATURATED_FRACTION {
             return None;
         }
@@ -109,7 +110,7 @@ mod tests {
         let scenario = scenario(settings);
         let check = HostCapacityCheck { agents, force: false };
         check
-            .rejection(&scenario, &footprint(&scenario), machine, SLOW_MACHINE)
+            .rejection(&scenario, &footprint(&scenario), machine, Some(SLOW_MACHINE))
             .unwrap_or_default()
             .to_string()
     }

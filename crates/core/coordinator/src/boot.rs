@@ -2,6 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
+use rumormill_net::StateReader;
 use rumormill_protocol::{Command, Contact, Entry, IpVersion, NodeId, Subject, Time, WarmBoot};
 use rumormill_recorder::{BootResult, INITIAL_WRITE, is_member};
 use rumormill_results::Phase;
@@ -99,6 +100,7 @@ pub fn warm_boot(case: &Case, contacts: &[Contact]) -> WarmBoot {
     boot.is_long_running = case.cluster.boot == Boot::Warm;
     boot.prepares_for_writes = boot.is_long_running && case.has_writes();
     boot.past_writes = past_writes(case).into();
+    StateReader::prepare(&boot);
     boot
 }
 

@@ -56,6 +56,7 @@ pub use progress::{
 pub use registry::{Registry, SpecialNodes};
 pub use remote::{MAX_OUTAGE, MeasurementSchedule, PacketCounts, RemoteCluster, SocketCounts};
 pub use runner::BootedCluster;
+pub use stable_cluster::Settling;
 pub use variant::Variant;
 
 pub use rumormill_net::{

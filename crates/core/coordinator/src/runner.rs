@@ -18,7 +18,7 @@ use crate::{
     dispatch::{Dispatch, Dispatcher, RecorderNote, Request, Transition},
     preload,
     progress::Ticker,
-    stable_cluster::StableCluster,
+    stable_cluster::{Settling, StableCluster},
     stop::Abort,
     workload::{WrittenValues, initial_keys, initial_version},
 };
@@ -65,6 +65,7 @@ impl<'a> BootedCluster<'a> {
     /// result empty.
     pub fn boot(
         case: &'a Case,
+        settling: Settling,
         cluster: &'a mut dyn Cluster,
         progress: &'a mut dyn Progress,
     ) -> Result<Self, Error> {
@@ -72,7 +73,8 @@ impl<'a> BootedCluster<'a> {
         ticker.is_remote = cluster.remote().is_some();
 
         let mut formed = StableCluster::default();
-        let is_interrupted = ending_of(formed.form_cluster(case, cluster, &mut ticker))? == Ending::CutOff;
+        let is_interrupted =
+            ending_of(formed.form_cluster(case, settling, cluster, &mut ticker))? == Ending::CutOff;
 
         let nodes = (0..case.total_nodes() as u32).map(NodeId);
         let state = InitialState {

@@ -12,6 +12,15 @@ use crate::{
     stop::Abort,
 };
 
+/// Whether a run waits for the traffic of its boot to die down.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Settling {
+    /// Wait, so that the bandwidth is that of a cluster that has been running for long.
+    UntilSteady,
+    /// Begin the warm-up at once, because the run's bandwidth decides nothing.
+    Skip,
+}
+
 /// What we learned while the cluster formed.
 #[derive(Default)]
 pub(crate) struct StableCluster {
@@ -25,6 +34,7 @@ impl StableCluster {
     pub(crate) fn form_cluster(
         &mut self,
         case: &Case,
+        settling: Settling,
         cluster: &mut dyn Cluster,
         ticker: &mut Ticker<'_>,
     ) -> Result<(), Abort> {
@@ -46,7 +56,9 @@ impl StableCluster {
         boot(case, cluster, ticker, &mut self.boot, &mut record)?;
         ticker.begin(Phase::Settle, cluster.now(), None);
         self.boot.preload_problem = preload(case, cluster, ticker, &mut record)?;
-        wait_until_steady(case, cluster, ticker, &mut record)?;
+        if settling == Settling::UntilSteady {
+            wait_until_steady(case, cluster, ticker, &mut record)?;
+        }
         self.events =
             leaders.into_values().chain(initial.into_values()).chain(corrupted.into_values()).collect();
         Ok(())

@@ -10,7 +10,7 @@ use rumormill_results::{
 use rumormill_scenario::{Case, Mode, Phases, changed_settings, unused_keys};
 
 use crate::{
-    Backend, BootedCluster, Cluster, NodeFactory, Progress, Registry, ResourceNeeds, comparison,
+    Backend, BootedCluster, Cluster, NodeFactory, Progress, Registry, ResourceNeeds, Settling, comparison,
     machine::environment, preload, workload::dictionary,
 };
 
@@ -31,6 +31,10 @@ pub struct Variant {
     pub case: Case,
     /// The backend that runs the nodes.
     pub backend: Arc<dyn Backend>,
+    /// Whether to wait for steady traffic after the boot.
+    pub settling: Settling,
+    /// Whether the run is meant to find out if the CPU keeps up, so that an estimate is no reason to refuse it.
+    pub may_overload: bool,
     /// Problems known in advance, which are added to the verdict.
     pub warnings: Vec<Problem>,
 }
@@ -41,7 +45,16 @@ impl Variant {
         let subject = case.subject();
         let name = subject.gossip.sync.map_or(subject.name.as_str(), |sync| sync.strategy).to_owned();
         let warnings = short_warm_up(&case).into_iter().chain(rare_full_syncs(&case)).collect();
-        Self { name, point: Point::default(), factory: factory.cloned(), case, backend, warnings }
+        Self {
+            name,
+            point: Point::default(),
+            factory: factory.cloned(),
+            case,
+            backend,
+            settling: Settling::UntilSteady,
+            may_overload: false,
+            warnings,
+        }
     }
 
     /// Checks that this machine can run the variant, without starting it.
@@ -177,7 +190,7 @@ impl Variant {
             return Err(self.case.unsupported_error("writes"));
         }
 
-        let mut booted = BootedCluster::boot(&self.case, cluster, progress)?;
+        let mut booted = BootedCluster::boot(&self.case, self.settling, cluster, progress)?;
         let mut run = booted.measure(&self.case)?;
         run.verdict.extend(self.warnings.iter().cloned().chain(dictionary::problem(&self.case)));
         booted.measure_crashes(&self.case, &mut run)?;

@@ -5,11 +5,15 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     num::Wrapping,
+    ops::Range,
     sync::Arc,
 };
 
 use rumormill_protocol::{Entry, Key, NodeId, StoredState, View, WarmBoot, is_multi_writer, mix};
 use serde::{Deserialize, Serialize};
+
+/// Hashing a larger log waits for [`StateReader::finish`], so that it doesn't stall the thread of real nodes.
+const MAX_INLINE_LOG_BYTES: usize = 64 * 1024;
 
 /// A request for the state of all live nodes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -138,6 +142,16 @@ struct HashedWrites {
     next: usize,
     /// The last log, with its version and sums. Most nodes share it.
     last: Option<(Arc<[Entry]>, u64, HashSums)>,
+    deferred: Vec<DeferredLog>,
+}
+
+/// A large log that is yet to be hashed.
+#[derive(Debug)]
+struct DeferredLog {
+    log: Arc<[Entry]>,
+    version: u64,
+    /// The indexes of the nodes that have it.
+    nodes: Range<usize>,
 }
 
 #[derive(Debug)]
@@ -152,6 +166,11 @@ struct HashedBoot {
 }
 
 impl StateReader {
+    /// Hashes a warm boot in advance. Otherwise, the first node to be read would have to wait for that.
+    pub fn prepare(boot: &WarmBoot) {
+        boot_log_hash(boot, NodeId(0));
+    }
+
     /// Adds a node, provided it is up and exposes its state. Every call must pass the same `query`.
     pub fn read(&mut self, query: &StateQuery, node: NodeId, view: &dyn View) {
         if !query.writers.get(node.index()).is_some_and(|status| status.is_up) {
@@ -170,14 +189,21 @@ impl StateReader {
 
         for (writer, log) in &state.logs {
             let Some(&status) = query.writers.get(writer.index()) else { continue };
-            total.add(self.writes[writer.index()].sums(*writer, status, view.version(*writer), log));
+            let writes = &mut self.writes[writer.index()];
+            if is_large(log) {
+                writes.defer(self.nodes.len(), view.version(*writer), log);
+            } else {
+                total.add(writes.sums(*writer, status, view.version(*writer), log));
+            }
         }
 
         self.nodes.push(total);
     }
 
     /// Returns the report for all nodes read so far.
-    pub fn finish(self, query: &StateQuery) -> StateReport {
+    pub fn finish(mut self, query: &StateQuery) -> StateReport {
+        self.add_deferred_logs(query);
+
         let mut report = StateReport { size: self.size, ..StateReport::default() };
         let compared = query.writers.iter().filter(|status| !status.may_be_dropped);
         let last_writes = compared.filter(|status| status.last_write.is_some()).count();
@@ -200,6 +226,15 @@ impl StateReader {
         }
 
         report
+    }
+
+    fn add_deferred_logs(&mut self, query: &StateQuery) {
+        for ((writer, &status), writes) in (0..).map(NodeId).zip(&query.writers).zip(&mut self.writes) {
+            for DeferredLog { log, version, nodes } in std::mem::take(&mut writes.deferred) {
+                let sums = writes.sums(writer, status, version, &log);
+                self.nodes[nodes].iter_mut().for_each(|total| total.add(sums));
+            }
+        }
     }
 
     fn hashed_boot(&mut self, query: &StateQuery, boot: &Arc<WarmBoot>) -> &mut HashedBoot {
@@ -276,6 +311,17 @@ impl HashSums {
 }
 
 impl HashedWrites {
+    fn defer(&mut self, node: usize, version: u64, log: &Arc<[Entry]>) {
+        match self.deferred.last_mut() {
+            Some(last)
+                if Arc::ptr_eq(&last.log, log) && last.version == version && last.nodes.end == node =>
+            {
+                last.nodes.end += 1;
+            }
+            _ => self.deferred.push(DeferredLog { log: Arc::clone(log), version, nodes: node..node + 1 }),
+        }
+    }
+
     fn sums(&mut self, writer: NodeId, status: WriterStatus, version: u64, log: &Arc<[Entry]>) -> HashSums {
         if let Some((last, last_version, sums)) = &self.last
             && Arc::ptr_eq(last, log)
@@ -317,7 +363,7 @@ impl HashedBoot {
         let mut by_writer = Vec::new();
         for (writer, &status) in (0..).map(NodeId).zip(&query.writers) {
             let sums = HashSums::from_log(writer, status, boot.version(writer), boot.log(writer), || {
-                boot.log_hash(writer, |log| values_hash(log, entry_hash))
+                boot_log_hash(boot, writer)
             });
             total.add(sums);
             by_writer.push(sums);
@@ -342,6 +388,16 @@ impl HashedBoot {
         let writers = (0..).map(NodeId).zip(&self.replaced);
         writers.filter(|(_, replaced)| **replaced < self.nodes).flat_map(|(writer, _)| self.boot.log(writer))
     }
+}
+
+fn boot_log_hash(boot: &WarmBoot, writer: NodeId) -> u64 {
+    boot.log_hash(writer, |log| values_hash(log, entry_hash))
+}
+
+/// Judges by the first value, so that it takes constant time.
+fn is_large(log: &[Entry]) -> bool {
+    log.first()
+        .is_some_and(|first| log.len() * (size_of::<Entry>() + first.value.len()) > MAX_INLINE_LOG_BYTES)
 }
 
 /// A deleted key is equivalent to one that was never written. Tombstones of shared keys do count, because

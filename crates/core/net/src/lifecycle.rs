@@ -297,6 +297,11 @@ impl<M: NodeGeneration> Lifecycle<M> {
         })
     }
 
+    /// Does a part of the work for [`read_state`](Self::read_state), and returns whether there was any.
+    pub fn prepare_state(&self) -> bool {
+        self.current().is_some_and(|current| current.view().prepare_stored_state())
+    }
+
     /// Feeds the node's keys and values to `reader`, unless the node has crashed.
     pub fn read_state(&self, query: &StateQuery, reader: &mut StateReader) {
         if let Some(current) = self.current() {

@@ -53,6 +53,12 @@ pub trait View {
         None
     }
 
+    /// Does a small part of the work for [`stored_state`](Self::stored_state), and returns whether there was any.
+    /// A node with a large state needs this in real time, where doing it all at once would stall its thread.
+    fn prepare_stored_state(&self) -> bool {
+        false
+    }
+
     /// The value of one of `writer`'s keys. Only a standalone node needs this, so it defaults to `None`.
     fn value(&self, writer: NodeId, key: &str) -> Option<Value> {
         let _ = (writer, key);

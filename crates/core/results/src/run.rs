@@ -198,9 +198,10 @@ impl Run {
         self.details.fleet.iter().flat_map(|fleet| &fleet.agents).any(|agent| agent.lost)
     }
 
-    /// Whether the run ended early for a reason that would probably end the next run too.
-    pub fn stops_command(&self) -> bool {
-        self.has_lost_host() || self.verdict.has(crate::code::OUT_OF_MEMORY)
+    /// Whether the run ended early because this process or an agent was about to run out of memory.
+    pub fn is_out_of_memory(&self) -> bool {
+        let mut agents = self.details.fleet.iter().flat_map(|fleet| &fleet.agents);
+        self.verdict.has(crate::code::OUT_OF_MEMORY) || agents.any(AgentResult::is_out_of_memory)
     }
 }
 

@@ -58,7 +58,7 @@ pub use fault::{Direction, Fault, FaultKind, FaultSettings, HostState, Recurrenc
 pub use fidelity::{Fidelity, MAX_AUTO_QUIC_NODES};
 pub use group::Group;
 pub use keys::{ScenarioKey, Shape, fixed_unit, keys, node_unit, schema::json_schema, search::search};
-pub use limits::MAX_REAL_FULL_STATE_NODES;
+pub use limits::{MAX_KEYS_PER_NODE, MAX_REAL_FULL_STATE_NODES};
 pub use matrix::Matrix;
 pub use mode::{BackendKind, Clock, Mode};
 pub use node_selector::NodeSelector;

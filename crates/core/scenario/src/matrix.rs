@@ -195,6 +195,11 @@ impl Matrix {
         Ok(case)
     }
 
+    /// Leaves a default out of [`to_toml`](Self::to_toml), because the command varies it from run to run.
+    pub fn omit_default(&mut self, path: &str) {
+        paths::take(&mut self.shared, path);
+    }
+
     /// Serializes a scenario file that reproduces all cases: the resolved values that they share, and the
     /// other keys as they were written.
     pub fn to_toml(&self) -> String {

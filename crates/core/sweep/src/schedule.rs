@@ -234,7 +234,8 @@ impl Batch<'_> {
         self.tracker.end(position, Instant::now());
 
         if let Ok(run) = &result {
-            self.is_stopped |= run.stops_command();
+            // The next run would probably end in the same way.
+            self.is_stopped |= run.has_lost_host() || run.is_out_of_memory();
             let line = format!(
                 "[{}/{}] {} r{}: {}",
                 self.tracker.ended(),

@@ -285,6 +285,10 @@ impl View for Node {
         Some(self.replication.replica.store().state().stored_state())
     }
 
+    fn prepare_stored_state(&self) -> bool {
+        self.replication.replica.store().state().decode_next_long_log()
+    }
+
     fn value(&self, writer: NodeId, key: &str) -> Option<Value> {
         self.replication.replica.store().value(writer, key)
     }

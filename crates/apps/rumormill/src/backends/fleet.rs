@@ -192,7 +192,12 @@ impl FleetOptions {
         Ok(Fleet {
             launcher,
             program: self.agent_program.clone(),
-            host: HostOptions { ports: self.ports, interface: self.interface.clone(), force },
+            host: HostOptions {
+                ports: self.ports,
+                interface: self.interface.clone(),
+                force,
+                ..HostOptions::default()
+            },
             wait,
             version: VERSION,
             log: output::print_note,

@@ -1,7 +1,9 @@
 //! `rumormill load`: finds the highest write rate that a cluster sustains.
 
+use std::cell::Cell;
+
 use clap::{Arg, Args};
-use rumormill_coordinator::{Registry, Resources, Variant, comparison};
+use rumormill_coordinator::{Registry, Variant, comparison};
 use rumormill_load::{LoadTest, STATE_KEYS, add_defaults};
 use rumormill_node::SyncStrategy;
 use rumormill_protocol::{Error, ParseNumberError, parse_number};
@@ -24,7 +26,7 @@ use crate::{
 pub(crate) const EXAMPLES: &str = "\
 Examples:
   rumormill load
-  rumormill load --nodes 200 --on sim --set network.rate=20mbit
+  rumormill load --nodes 10 --on sim --sync full,delta
   rumormill load --threshold 'convergence-p99 <= 200ms' --threshold 'sustained >= 200'";
 
 pub(crate) const DETAILS: &str = "\
@@ -33,7 +35,7 @@ More examples:
   rumormill load --on sim --values mine.jsonl --writers 1
   rumormill load --on sim --protocol rumormill,memberlist --threshold 'convergence-p99 <= 5s'
   rumormill load --on sim --preset crash --threshold 'convergence-p99 <= 10s'
-  rumormill load --on sim --sync digest,delta-tree
+  rumormill load --on sim --nodes 200 --set network.rate=20mbit
   rumormill load --on sim --nodes 10,30,100  Plot throughput vs. cluster size
   rumormill load --hosts a,b,c               Run real nodes on three hosts
   rumormill diff runs/before runs/after      Compare two load tests
@@ -46,6 +48,8 @@ and need a threshold on convergence.
 
 By default, 100 real nodes run delta-tree with 1 kB random values. Simulated nodes get
 network.rate=10mbit and cluster.cpu_per_packet=25us unless you set a link or CPU limit yourself.
+Unless you set the size of the state, it grows with the rate, so that each key is rewritten about
+every two minutes.
 
 Where possible, the result identifies the bottleneck: a link, a CPU, the protocol, your threshold or
 the harness. Each step runs on a fresh cluster, and is a row of summary.json.
@@ -113,20 +117,14 @@ pub(crate) fn run(args: &LoadArgs, registry: &Registry) -> Result<u8, Error> {
         .into_iter()
         .filter(|key| !builder.has_state_size() && builder.values_of(key).is_empty())
         .collect();
-    let matrix = matrix(builder)?;
+    let (matrix, has_fixed_state) = matrix(builder)?;
     if options.preview.print {
         return output::print(&matrix.to_toml()).map(|()| SUCCESS);
     }
 
     let variants = &args.cases.variants(&matrix, &defaulted_keys, registry)?;
-    let usable_memory_bytes =
-        if options.backend.force { f64::INFINITY } else { Resources::current().usable_memory_bytes() };
-    let test = LoadTest {
-        variants,
-        thresholds: cases::thresholds(variants)?,
-        max_rate: args.max_rate,
-        usable_memory_bytes,
-    };
+    let thresholds = cases::thresholds(variants)?;
+    let test = LoadTest { variants, thresholds, max_rate: args.max_rate, has_fixed_state };
     test.check()?;
 
     if options.dry_run {
@@ -136,7 +134,7 @@ pub(crate) fn run(args: &LoadArgs, registry: &Registry) -> Result<u8, Error> {
         }
         let runs = counted(variants.len(), "load test")
             + "; the figures below are for the initial --rate, and grow with each step";
-        return DryRun { variants, runs }.print(fleet, registry);
+        return DryRun { variants: &test.first_steps()?, runs }.print(fleet, registry);
     }
     if variants.iter().any(Variant::has_programs)
         && let Some(code) = programs::enter_sandbox()?
@@ -145,7 +143,7 @@ pub(crate) fn run(args: &LoadArgs, registry: &Registry) -> Result<u8, Error> {
     }
 
     let note =
-        "# A load test scenario at its starting rate. Use `rumormill run --rate` to measure other rates.\n";
+        "# A scenario for `rumormill load`. To repeat one step with `run`, use the file in its directory.\n";
     measure_and_print(&test, &(comparison::header(variants) + note + &matrix.to_toml()), options, registry)
 }
 
@@ -160,25 +158,28 @@ fn default_to_tree(builder: &mut ScenarioBuilder) -> Result<(), Error> {
     Ok(())
 }
 
-fn matrix(mut builder: ScenarioBuilder) -> Result<Matrix, Error> {
+/// The cases with their defaults, and whether any of them sets the size of its state.
+fn matrix(mut builder: ScenarioBuilder) -> Result<(Matrix, bool), Error> {
     // If all cases share the default, the saved scenario should name it, so that `run` uses it too.
     if !builder.is_swept("protocol") && !builder.is_swept("node.preset") {
         default_to_tree(&mut builder)?;
     }
 
-    let strategies = builder.values_of("node.sync");
-    let has_full_state =
-        strategies.iter().filter_map(|name| SyncStrategy::named(name)).any(SyncStrategy::sends_full_state);
-    let matrix = builder.into_matrix(|case| {
+    let has_fixed_state = Cell::new(false);
+    let mut matrix = builder.into_matrix(|case| {
+        has_fixed_state.update(|earlier| earlier || case.has_state_size());
         default_to_tree(case)?;
-        add_defaults(case, has_full_state)
+        add_defaults(case)
     })?;
+    if !has_fixed_state.get() {
+        matrix.omit_default(key::KEYS_PER_NODE.path);
+    }
 
     if matrix.cases[0].repetitions > Some(1) {
         return Err(Error::input("`load` doesn't support `repetitions`")
             .hint("remove it, and rerun the test with a different `--seed` instead"));
     }
-    Ok(matrix)
+    Ok((matrix, has_fixed_state.get()))
 }
 
 fn measure_and_print(

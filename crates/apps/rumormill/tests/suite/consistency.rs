@@ -30,6 +30,16 @@ fn diverged_nodes_are_shown_and_summed_over_runs() {
 }
 
 #[test]
+fn a_missed_write_is_found_among_many_keys() {
+    let dir = TempDir::new().expect("a directory");
+    for (protocol, expected) in [("all-to-all", " 1 diverged node"), ("rumormill", "replicas equal")] {
+        let options = format!("--protocol {protocol} --repetitions 1 --set cluster.keys_per_node=2000");
+        let text = simulate(dir.path(), MISSED_WRITE, &options);
+        assert!(text.contains(expected), "{text}");
+    }
+}
+
+#[test]
 fn only_checked_and_equal_state_passes_a_threshold() {
     let dir = TempDir::new().expect("a directory");
     fs::write(dir.path().join("scenario.toml"), over_idle(MISSED_WRITE)).expect("writable");

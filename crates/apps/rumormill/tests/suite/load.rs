@@ -42,6 +42,11 @@ fn steps(dir: &Path) -> Vec<Value> {
     items(&summary(&dir.join("out"))["rows"]).to_vec()
 }
 
+/// The options that make `run` repeat the workload of a load test at this rate, for ten nodes.
+fn at_rate(rate: f64) -> String {
+    format!("out/scenario.toml --rate {rate} --set cluster.keys_per_node={}", (rate * 12.0).round())
+}
+
 fn has_passed(step: &Value) -> bool {
     step["status"] == "PASS"
 }
@@ -74,6 +79,7 @@ fn a_central_server_sustains_its_uplink_divided_by_the_bytes_of_a_write() {
     assert_eq!(variant["limited_by"], "link");
     assert_eq!(variant["cause"]["resource"], "uplink", "{variant:#}");
     assert_eq!(variant["cause"]["busiest"]["node"], 0, "{variant:#}");
+    assert_eq!(variant["cause"]["busiest"]["rate"], variant["highest-passing"], "{variant:#}");
 
     let long = steps(dir.path()).remove(count(&variant["row"]) as usize);
     assert_eq!(long["step"]["purpose"], "confirmation");
@@ -98,6 +104,79 @@ fn all_to_all_sustains_the_packets_that_a_cpu_can_handle() {
     let sent = number(&measure(dir.path(), &options)[0]["metrics"]["packets"]);
     let fraction = 2.0 * sent * 0.002;
     assert!((0.75..=1.05).contains(&fraction), "{fraction}: {variant:#}");
+}
+
+/// In each round, a node sends the whole state to its peer, and on average answers one other node in the same way.
+#[test]
+#[ignore = "slow: runs several load tests"]
+fn full_state_gossip_sustains_the_rate_whose_state_fills_the_uplink_twice_per_round() {
+    let dir = dir();
+    load(dir.path(), "--on sim --fidelity message -n 5 --sync full,delta --set network.rate=1mbit", 0);
+    let tests = summary(&dir.path().join("out"))["load"].clone();
+    let [full, delta] = [0, 1].map(|index| number(&tests[index]["sustained"]));
+
+    let uplink_values = 1e6 / 8.0 / 1_000.0;
+    assert!((0.6..=1.4).contains(&(full / (uplink_values / (2.0 * 120.0)))), "{tests:#}");
+    // The five uplinks carry each write to four other nodes.
+    assert!((0.4..=1.0).contains(&(delta / (uplink_values * 5.0 / 4.0))), "{tests:#}");
+    assert_eq!([&tests[0]["limited_by"], &tests[1]["limited_by"]], ["link"; 2]);
+
+    let report = String::from_utf8(output(dir.path(), "report out").stdout).expect("text");
+    let words = Vec::from_iter(report.split_whitespace()).join(" ");
+    let title =
+        format!("On 1 Mbit/s links, delta gossip sustains {delta} writes/s, and full-state gossip {full}.");
+    assert!(words.contains(&title), "{report}");
+}
+
+#[test]
+fn each_key_is_rewritten_every_two_minutes_unless_the_state_is_set() {
+    let dir = dir();
+    let seconds_between_rewrites = |options: &str| {
+        load(dir.path(), options, 0);
+        let seconds = steps(dir.path()).into_iter().map(|step| {
+            let keys = number(&step["conditions"]["workload"]["state_bytes_per_node"]) * 4.0 / 1_000.0;
+            keys / number(&step["step"]["rate"])
+        });
+        Vec::from_iter(seconds)
+    };
+    let options = "--on sim --fidelity message -n 4 -d 3s --rate 200 --max-rate 200";
+
+    assert!(seconds_between_rewrites(options).iter().all(|seconds| *seconds == 120.0));
+    fs::copy(dir.path().join("out/scenario.toml"), dir.path().join("saved.toml")).expect("writable");
+    assert!(seconds_between_rewrites("saved.toml --max-rate 200").iter().all(|seconds| *seconds == 120.0));
+    assert_eq!(seconds_between_rewrites(&format!("{options} --state-size 100kB")).last(), Some(&2.0));
+}
+
+#[test]
+#[ignore = "slow: runs several load tests"]
+fn slow_gossip_gets_enough_keys_and_so_do_the_other_variants() {
+    let dir = dir();
+    let options = "--on sim --fidelity message -n 10 --interval 10s --sync delta,delta-tree --max-rate 20";
+    load(dir.path(), options, 0);
+    let tests = summary(&dir.path().join("out"))["load"].clone();
+
+    assert_eq!([&tests[0]["sustained"], &tests[1]["sustained"]], [20.0; 2]);
+    assert_eq!(tests[0]["growing_state"], tests[1]["growing_state"]);
+    let p99 = number(&tests[0]["convergence-limit"]) / 2.0;
+    let latencies = number(&tests[0]["growing_state"]["rewrite_seconds"]) / p99;
+    assert!((4.99..5.5).contains(&latencies), "{tests:#}");
+}
+
+#[test]
+#[ignore = "slow: runs several load tests"]
+fn diff_compares_the_rule_for_the_state_and_not_the_keys() {
+    let dir = dir();
+    let options =
+        "--on sim --fidelity message -n 5 --set network.rate=500kbit --values json --value-size 1kB";
+    let old = load(dir.path(), options, 0);
+    fs::rename(dir.path().join("out"), dir.path().join("old")).expect("writable");
+
+    let new = load(dir.path(), &format!("{options} --set node.compression=none"), 0);
+    assert!(number(&old["sustained"]) > 1.5 * number(&new["sustained"]), "{old:#} {new:#}");
+    assert_eq!(output(dir.path(), "diff old out").status.code(), Some(1));
+
+    load(dir.path(), &format!("{options} --set cluster.keys_per_node=8"), 0);
+    assert_eq!(output(dir.path(), "diff old out").status.code(), Some(4));
 }
 
 #[test]
@@ -294,7 +373,7 @@ fn the_sustained_rate_holds_for_minutes_and_only_a_wasteful_strategy_is_a_regres
         let rate = factor * number(&variant["sustained"]);
         let long = output(
             dir.path(),
-            &format!("run out/scenario.toml --rate {rate} -d 5m --seed 11 --threshold convergence-p99<=1s"),
+            &format!("run {} -d 5m --seed 11 --threshold convergence-p99<=1s", at_rate(rate)),
         );
         assert_eq!(long.status.code(), Some(exit_code), "{rate}");
     }
@@ -319,7 +398,7 @@ fn the_sustained_rate_holds_for_minutes_on_a_lossy_link() {
     let rate = number(&variant["sustained"]);
     assert!((10.0..=13.0).contains(&rate), "{variant:#}");
 
-    let long = format!("run out/scenario.toml --rate {rate} -d 5m --seed 11 --threshold convergence-p99<=1s");
+    let long = format!("run {} -d 5m --seed 11 --threshold convergence-p99<=1s", at_rate(rate));
     assert_eq!(output(dir.path(), &long).status.code(), Some(0), "{rate}");
 }
 
@@ -351,7 +430,6 @@ fn the_bottleneck_follows_from_the_threshold_that_failed() {
         "none",
     );
     check(&format!("{one_rate} -n 5 --sync full --threshold convergence-p99<=15s"), 0, "none");
-    assert_eq!(number(&steps(dir.path())[0]["conditions"]["workload"]["state_bytes_per_node"]), 80_000.0);
 }
 
 /// The uplink carries at most 25 writes/s, so the spike leaves a backlog of at least 45 writes, which takes 2

@@ -40,7 +40,11 @@ impl NodeHost for LocalNodeHost<'_> {
     fn check(&self, setup: &AgentSetup, case: &Case) -> Result<(), Error> {
         let Some(host) = &setup.host else { return Ok(()) };
         let footprint = self.registry.named(&setup.protocol)?.footprint(case);
-        HostCapacityCheck { agents: setup.agents.max(1) as usize, force: host.force }.check(case, &footprint)
+        HostCapacityCheck { agents: setup.agents.max(1) as usize, force: host.force }.check(
+            case,
+            &footprint,
+            host.may_overload,
+        )
     }
 
     fn prepare(

@@ -11,7 +11,7 @@ use std::{
 
 use rumormill_coordinator::{Action, Cluster, MemoryWatch, TimedEvent, UsageMeter, UsageSampler};
 use rumormill_protocol::{Error, NodeId, Time, WarmBoot};
-use rumormill_results::{Histogram, MachineUsage};
+use rumormill_results::{AgentResult, Histogram, MachineUsage};
 use tracing::{debug, trace};
 
 use super::{AgentClock, REPORT_INTERVAL_NS, packet_round::PacketRound, probes::ProbeThread};
@@ -171,7 +171,7 @@ impl RunningAgent {
             self.next_report_ns = now_ns + REPORT_INTERVAL_NS;
             self.report(now_ns)?;
             if self.memory.poll(0) {
-                return Err(Error::failed("it was about to run out of memory"));
+                return Err(Error::failed(AgentResult::OUT_OF_MEMORY));
             }
         }
         Ok(())

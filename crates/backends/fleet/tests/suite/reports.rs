@@ -4,7 +4,7 @@ use std::{collections::VecDeque, net::SocketAddr, ops::Range, time::Duration};
 
 use rumormill_coordinator::{
     Action, BootedCluster, Cluster, CounterSnapshot, DeliveryBatch, Inspection, MeasurementSchedule,
-    NoProgress, Registry, RemoteCluster, StateQuery, StateReport, TimedEvent, network,
+    NoProgress, Registry, RemoteCluster, Settling, StateQuery, StateReport, TimedEvent, network,
 };
 use rumormill_fleet::{EventQueue, encode_report};
 use rumormill_protocol::{Dot, Error, Event, NodeId, Time, mix};
@@ -187,7 +187,8 @@ fn measure(registry: &Registry, scenario: &Case, agents: usize) -> Run {
         uses_batches: DeliveryBatch::is_allowed(scenario),
     };
     let mut progress = NoProgress;
-    let mut booted = BootedCluster::boot(scenario, &mut fleet, &mut progress).expect("boot succeeds");
+    let mut booted = BootedCluster::boot(scenario, Settling::UntilSteady, &mut fleet, &mut progress)
+        .expect("boot succeeds");
     booted.measure(scenario).expect("the run succeeds")
 }
 

@@ -39,8 +39,18 @@ pub(super) fn has_room_for(bytes: u64) -> bool {
 
 /// The memory that this process occupies, if the system reports it. This is cheap to read.
 pub(super) fn resident_bytes() -> Option<u64> {
-    let pages: u64 = fs::read_to_string("/proc/self/statm").ok()?.split(' ').nth(1)?.parse().ok()?;
-    Some(pages * page_size() as u64)
+    statm_bytes().map(|[_, resident, ..]| resident)
+}
+
+/// The first fields of `/proc/self/statm`, in bytes: size, resident, shared, text, lib and data.
+fn statm_bytes() -> Option<[u64; 6]> {
+    let text = fs::read_to_string("/proc/self/statm").ok()?;
+    let mut fields = text.split(' ');
+    let mut bytes = [0; 6];
+    for field in &mut bytes {
+        *field = fields.next()?.parse::<u64>().ok()? * page_size() as u64;
+    }
+    Some(bytes)
 }
 
 fn available_bytes_within(limit_bytes: Option<u64>) -> Option<u64> {
@@ -59,10 +69,13 @@ fn tightest(machine_bytes: Option<u64>, headroom_bytes: u64) -> Option<u64> {
     }
 }
 
-/// Subtracts resident rather than virtual memory, most of which the allocator has only reserved for later.
+/// Of the writable memory, only the resident part counts, because the allocator has reserved the rest for later. The
+/// other mappings count in full: the code, and the 64 MB that glibc reserves for each thread that calls `malloc`.
 fn address_space_headroom_bytes() -> Option<u64> {
     let limit_bytes = getrlimit(Resource::As).current?;
-    Some(limit_bytes.saturating_sub(resident_bytes().unwrap_or(0) + ARENA_BYTES))
+    let [size, resident, shared, _, _, data] = statm_bytes().unwrap_or_default();
+    let used_bytes = size.saturating_sub(data) + resident.saturating_sub(shared);
+    Some(limit_bytes.saturating_sub(used_bytes + ARENA_BYTES))
 }
 
 /// Whether `ulimit -v` lets us allocate this much. Only the allocator knows how much of its address space is free.

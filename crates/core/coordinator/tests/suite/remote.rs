@@ -4,7 +4,7 @@ use std::{collections::VecDeque, net::SocketAddr, time::Duration};
 
 use rumormill_coordinator::{
     Action, BootedCluster, Cluster, CounterSnapshot, DeliveryBatch, Inspection, MeasurementSchedule,
-    NoProgress, RemoteCluster, TimedEvent,
+    NoProgress, RemoteCluster, Settling, TimedEvent,
 };
 use rumormill_protocol::{Error, NodeId, Time};
 use rumormill_results::{Run, metric};
@@ -120,7 +120,8 @@ impl Cluster for FakeRemote {
 
 fn measure(scenario: &Case, cluster: &mut dyn Cluster) -> Run {
     let mut progress = NoProgress;
-    let mut booted = BootedCluster::boot(scenario, cluster, &mut progress).expect("boot succeeds");
+    let mut booted =
+        BootedCluster::boot(scenario, Settling::UntilSteady, cluster, &mut progress).expect("boot succeeds");
     booted.measure(scenario).expect("the run succeeds")
 }
 

@@ -2,7 +2,7 @@
 
 use std::{cell::Cell, rc::Rc, time::Duration};
 
-use rumormill_coordinator::{BootedCluster, LiveStatus, Phase, Progress, Stall};
+use rumormill_coordinator::{BootedCluster, LiveStatus, Phase, Progress, Settling, Stall};
 use rumormill_node::NodeSettings;
 use rumormill_protocol::{Observations, Time, subject::Timing};
 use rumormill_results::{AnomalyKind, Run, Statistic, VerdictStatus, metric};
@@ -84,7 +84,8 @@ fn run_with(scenario: &Case, cluster: Box<FakeCluster>, seen: &mut Seen) -> Run 
 }
 
 fn record(scenario: &Case, mut cluster: Box<FakeCluster>, progress: &mut dyn Progress) -> Run {
-    let mut booted = BootedCluster::boot(scenario, cluster.as_mut(), progress).expect("boot succeeds");
+    let mut booted = BootedCluster::boot(scenario, Settling::UntilSteady, cluster.as_mut(), progress)
+        .expect("boot succeeds");
     booted.measure(scenario).expect("the run succeeds")
 }
 

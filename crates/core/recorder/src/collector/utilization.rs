@@ -4,7 +4,7 @@
 
 use rumormill_net::{LinkCapacity, TrafficCounters};
 use rumormill_protocol::{IpVersion, NodeId, NodeSet};
-use rumormill_results::{Busiest, Run, metric};
+use rumormill_results::{Run, metric};
 use rumormill_scenario::Case;
 
 use crate::{collector::End, traffic::Traffic};
@@ -33,9 +33,9 @@ pub(super) fn finish(end: &End<'_>, run: &mut Run) {
             busiest(traffic, |_, counters| has_cpu.then(|| counters.cpu_busy_ns as f64 / 1e9)),
         ),
     ] {
-        let Some(Busiest { node, fraction }) = busiest else { continue };
+        let Some((node, fraction)) = busiest else { continue };
         run.metrics.set(metric, fraction);
-        run.details.busiest_nodes.insert(metric.name(), node);
+        run.details.busiest_nodes.insert(metric.name(), node.0);
     }
 
     let node_seconds: f64 = traffic.live_seconds.iter().sum();
@@ -67,7 +67,7 @@ fn long_lived_nodes<'a>(
 fn busiest(
     traffic: &Traffic<'_>,
     busy_seconds: impl Fn(NodeId, &TrafficCounters) -> Option<f64>,
-) -> Option<Busiest> {
+) -> Option<(NodeId, f64)> {
     let mut busiest: Option<(NodeId, f64)> = None;
     for (node, counters, seconds) in long_lived_nodes(traffic) {
         let Some(fraction) = busy_seconds(node, counters).map(|busy| busy / seconds) else { continue };
@@ -79,7 +79,7 @@ fn busiest(
     let (node, fraction) = busiest?;
     // Utilization can exceed 1 because received bytes are counted when enqueued and modeled ACKs bypass the
     // queue.
-    Some(Busiest { node: node.0, fraction: fraction.min(1.0) })
+    Some((node, fraction.min(1.0)))
 }
 
 /// The limits of all links, in bits per second.

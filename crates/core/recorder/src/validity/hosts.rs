@@ -176,5 +176,5 @@ pub(super) fn network_loss(facts: &Facts<'_>) -> Option<Problem> {
          raise network.real_loss_max to accept this loss.",
         percent(fraction)
     );
-    Some(Problem::new(Invalid, "network-loss", text))
+    Some(Problem::new(Invalid, code::NETWORK_LOSS, text))
 }

@@ -12,6 +12,9 @@ use crate::scale::Scale;
 /// The latency axis ends at this multiple of what passes, because an overloaded step can take any time.
 const LATENCY_RANGE: f64 = 3.0;
 
+/// On a linear axis, a test whose rates are this many times lower than another's would be squeezed into a corner.
+const LOG_SCALE_RATIO: f64 = 10.0;
+
 /// Charts the sustained rate against a numeric sweep parameter, if there is one.
 pub(crate) fn sustained_chart(summary: &Summary) -> Option<Drawing<'static>> {
     let mut others = summary.parameters();
@@ -36,9 +39,14 @@ pub(crate) fn sustained_chart(summary: &Summary) -> Option<Drawing<'static>> {
 pub fn step_charts(summary: &Summary) -> Vec<Drawing<'static>> {
     let chart = Chart::new("load-throughput", "Throughput", "writes delivered per second");
     let mut throughput = step_chart(summary, metric::DELIVERED, chart);
-    let end = throughput.x.scale.value(1.0);
+    let [start, end] = [0.0, 1.0].map(|position| throughput.x.scale.value(position));
     throughput.y = Axis::new("", Unit::Plain, throughput.x.scale);
-    throughput.guides.push(Guide { class: "stage", from: (0.0, 0.0), to: (end, end), label: String::new() });
+    throughput.guides.push(Guide {
+        class: "stage",
+        from: (start, start),
+        to: (end, end),
+        label: String::new(),
+    });
     throughput.chart.captions.push("On the dotted diagonal, every offered write is delivered.".to_owned());
 
     let latency =
@@ -64,7 +72,7 @@ fn step_chart(summary: &Summary, metric: Metric, chart: Chart) -> LineChart {
     let mut guides = Guide::thresholds(summary, metric);
     let limit = guides.iter().map(|guide| guide.to.1).fold(0.0, f64::max);
     let marks = lines.iter().flat_map(|line| &line.marks);
-    let rate = marks.clone().map(|mark| mark.x.number).fold(0.0, f64::max);
+    let rate_scale = rate_scale(summary, marks.clone().map(|mark| mark.x.number));
     let passing =
         marks.clone().filter(|mark| !mark.has_failed).map(|mark| mark.y.number).fold(limit, f64::max);
     let top = marks.map(|mark| mark.y.number).fold(limit, f64::max).min(LATENCY_RANGE * passing);
@@ -100,6 +108,17 @@ fn step_chart(summary: &Summary, metric: Metric, chart: Chart) -> LineChart {
         }));
     }
 
-    let x = Axis::new("writes offered per second", Unit::Plain, Scale::up_to(rate));
+    let x = Axis::new("writes offered per second", Unit::Plain, rate_scale);
     LineChart { chart, x, y: Axis::new("", metric.unit, Scale::up_to(top)), lines, guides }
+}
+
+fn rate_scale(summary: &Summary, rates: impl Iterator<Item = f64> + Clone) -> Scale {
+    let sustained = summary.load_tests().iter().map(|test| test.sustained).filter(|rate| *rate > 0.0);
+    let ratio = sustained.clone().fold(0.0, f64::max) / sustained.fold(f64::INFINITY, f64::min);
+
+    let highest = rates.clone().fold(0.0, f64::max);
+    match rates.reduce(f64::min) {
+        Some(lowest) if ratio >= LOG_SCALE_RATIO => Scale::Log(0.8 * lowest, 1.2 * highest),
+        _ => Scale::up_to(highest),
+    }
 }

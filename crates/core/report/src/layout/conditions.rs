@@ -51,6 +51,7 @@ pub(super) fn describe(summary: &Summary) -> Vec<Fact> {
         facts.extend(runs(summary).map(|text| Fact::new("runs", text)));
         facts.extend(untimed_outages(&summary.rows).map(|text| Fact::new("crashes", text)));
     } else {
+        facts.extend(load::state_rule(summary).map(|text| Fact::new("state", text)));
         facts.push(Fact::new("to pass", load::criteria(summary)));
     }
     facts

@@ -1,12 +1,15 @@
 //! The tables of a load test.
 
 use rumormill_results::{
-    Status, Summary,
-    format::{distinct, time, write_rate, writes_per_second},
+    Row, Status, Summary,
+    format::{bytes, distinct, time, write_rate, writes_per_second},
     metric, units,
 };
 
 use super::{Block, Cell, Detail, Fact, Priority, Table, Tone};
+use crate::format::range;
+
+const STATE_HEADING: [&str; 2] = ["cluster", "state"];
 
 /// Several tests are compared in one table, and list their steps only on request.
 pub(super) fn blocks(summary: &Summary, detail: Detail) -> Vec<Block> {
@@ -49,10 +52,18 @@ fn table(summary: &Summary) -> Table {
     let highest =
         tests.clone().map(|test| (test.highest_passing > 0.0).then(|| write_rate(test.highest_passing)));
     table.column(["highest", "passing"], highest);
+    let peaks =
+        tests.clone().map(|test| Some(metric::DELIVERIES_PER_CPU.unit.show(test.peak_deliveries_per_cpu?)));
+    table.ranked_column(Priority::High, ["peak deliveries", "per CPU-second"], peaks);
 
     let passing =
         tests.clone().map(|test| summary.reported_step(test).filter(|row| row.status == Status::Pass));
-    for metric in [metric::CONVERGENCE_P99, metric::BANDWIDTH, metric::DELIVERIES_PER_CPU] {
+    table.ranked_column(
+        Priority::High,
+        STATE_HEADING,
+        passing.clone().map(|row| growing_state(summary, row?)),
+    );
+    for metric in [metric::CONVERGENCE_P99, metric::BANDWIDTH] {
         table.ranked_column(
             Priority::High,
             metric.heading(),
@@ -72,6 +83,7 @@ fn steps(summary: &Summary, test: usize) -> Vec<Block> {
 
     let durations = rows.iter().map(|row| Some(time(row.cluster()?.measured_seconds)));
     table.ranked_column(Priority::High, ["", "duration"], durations);
+    table.ranked_column(Priority::Low, STATE_HEADING, rows.iter().map(|row| growing_state(summary, row)));
     let resources = [metric::BANDWIDTH, metric::UPLINK, metric::DOWNLINK];
     for metric in [metric::DELIVERED, metric::CONVERGENCE_P99].into_iter().chain(resources) {
         table.ranked_column(
@@ -107,6 +119,27 @@ fn steps(summary: &Summary, test: usize) -> Vec<Block> {
         }
     }
     vec![Block::Table(table), Block::Facts(reasons)]
+}
+
+/// The size of a step's whole state, if it depends on the rate.
+fn growing_state(summary: &Summary, row: &Row) -> Option<String> {
+    summary.load_tests().get(row.step.as_ref()?.test)?.growing_state?;
+    let cluster = row.cluster()?;
+    Some(bytes(cluster.workload.state_bytes_per_node? * cluster.nodes as f64))
+}
+
+/// How the state grows with the rate, unless the user fixed it.
+pub(super) fn state_rule(summary: &Summary) -> Option<String> {
+    let tests = summary.load_tests();
+    let interval = range(tests.iter().filter_map(|test| Some(test.growing_state?.rewrite_seconds)), time)?;
+    let mut text = format!("grows with the rate, so that a key is rewritten about every {interval}");
+
+    let capped = (0..tests.len()).filter_map(|index| summary.capped_state(index));
+    let keys = range(capped.clone().map(|state| state.keys_max as f64), |keys| units::count(keys as u64));
+    if let Some((keys, rate)) = keys.zip(range(capped.map(|state| state.capped_rate()), write_rate)) {
+        text += &format!("; capped at {keys} keys above {rate} writes/s");
+    }
+    Some(text)
 }
 
 /// What a step has to do to pass.

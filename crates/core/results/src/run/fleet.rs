@@ -131,6 +131,15 @@ pub struct AgentResult {
     pub load: MachineUsage,
 }
 
+impl AgentResult {
+    /// The error with which an agent stops before its memory runs out.
+    pub const OUT_OF_MEMORY: &str = "it was about to run out of memory";
+
+    pub(crate) fn is_out_of_memory(&self) -> bool {
+        self.lost_reason.as_ref().is_some_and(|reason| reason.contains(Self::OUT_OF_MEMORY))
+    }
+}
+
 /// Packet loss between one agent and all others over the whole run. The nodes' packets are counted at their
 /// sockets, so this excludes the scenario's faults and modeled loss.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]

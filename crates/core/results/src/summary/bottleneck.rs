@@ -4,14 +4,14 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::units;
+use crate::{format::writes_per_second, units};
 
 /// The kind of a [`LimitCause`].
 #[derive(Clone, Copy, Debug, derive_more::Display, PartialEq, Eq, Serialize, Deserialize)]
 #[display(rename_all = "lowercase")]
 #[serde(rename_all = "lowercase")]
 pub enum Bottleneck {
-    /// The uplink or the downlink of a node.
+    /// The uplink or the downlink of a node or a host.
     Link,
     /// The CPU of a simulated node.
     Cpu,
@@ -51,6 +51,8 @@ pub struct Busiest {
     pub node: u32,
     /// Its utilization while it was up, from 0 to 1. Dropped packets don't count.
     pub fraction: f64,
+    /// The write rate of that step: the highest that passed, or else the lowest that failed.
+    pub rate: f64,
 }
 
 /// Why the cluster can't sustain a higher rate. Fractions range from 0 to 1.
@@ -65,6 +67,17 @@ pub enum LimitCause {
         busiest: Option<Busiest>,
         /// Whether a probe confirmed that doubling the resource helps. Probes require virtual time.
         is_confirmed: bool,
+    },
+    /// The real network lost packets, which it didn't at a lower rate.
+    Network {
+        /// The host that lost the most packets.
+        host: String,
+        /// The direction in which it lost them.
+        link: Resource,
+        /// The share of its packets in that direction.
+        lost_fraction: f64,
+        /// The lowest write rate with losses.
+        rate: f64,
     },
     /// Neither faster links nor a faster CPU made the step pass.
     Protocol,
@@ -81,10 +94,12 @@ pub enum LimitCause {
         /// The p99 scheduler lag, in microseconds.
         lag_us: u64,
     },
-    /// A step at a higher rate wouldn't fit in this machine's memory.
-    Memory {
-        /// The memory that a step could use.
-        usable_bytes: f64,
+    /// The next step didn't fit on the machine or the hosts.
+    Capacity {
+        /// The write rate of that step.
+        rate: f64,
+        /// What was short, in lowercase and without a trailing period.
+        reason: String,
     },
     /// The generator fell behind.
     Generator {
@@ -110,11 +125,11 @@ impl LimitCause {
     pub const fn bottleneck(&self) -> Bottleneck {
         match self {
             Self::Resource { resource: Resource::Cpu, .. } => Bottleneck::Cpu,
-            Self::Resource { .. } => Bottleneck::Link,
+            Self::Resource { .. } | Self::Network { .. } => Bottleneck::Link,
             Self::Protocol => Bottleneck::Protocol,
             Self::Threshold => Bottleneck::Threshold,
             Self::Superseded => Bottleneck::None,
-            Self::Machine { .. } | Self::Memory { .. } => Bottleneck::Machine,
+            Self::Machine { .. } | Self::Capacity { .. } => Bottleneck::Machine,
             Self::Generator { .. } => Bottleneck::Generator,
             Self::Coordinator { .. } => Bottleneck::Coordinator,
             Self::Invalidated { .. } | Self::Unknown => Bottleneck::Unknown,
@@ -126,10 +141,21 @@ impl LimitCause {
 impl fmt::Display for LimitCause {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Resource { resource, busiest: Some(Busiest { node, fraction, .. }), .. } => {
-                write!(out, "{resource} of n{node} ({:.0}% busy on average at the limit)", fraction * 100.0)
+            Self::Resource { resource, busiest: Some(Busiest { node, fraction, rate }), .. } => {
+                write!(
+                    out,
+                    "{resource} of n{node} ({:.0}% busy at {})",
+                    fraction * 100.0,
+                    writes_per_second(*rate)
+                )
             }
             Self::Resource { resource, .. } => write!(out, "{resource}"),
+            Self::Network { host, link, lost_fraction, rate } => write!(
+                out,
+                "{link} of host {host} ({} of its packets lost at {})",
+                units::percent(*lost_fraction),
+                writes_per_second(*rate)
+            ),
             Self::Protocol => out.write_str("protocol (faster links and CPUs don't help)"),
             Self::Threshold => out.write_str("your threshold (the cluster keeps up)"),
             Self::Superseded => out.write_str("too few keys (raise cluster.keys_per_node)"),
@@ -140,12 +166,8 @@ impl fmt::Display for LimitCause {
                 busy_fraction * 100.0,
                 units::duration_us(*lag_us)
             ),
-            Self::Memory { usable_bytes } => {
-                write!(
-                    out,
-                    "this machine (a higher rate may not fit in {} of memory)",
-                    units::bytes(*usable_bytes)
-                )
+            Self::Capacity { rate, reason } => {
+                write!(out, "machine (at {}, {reason})", writes_per_second(*rate))
             }
             Self::Generator { late_writes } => {
                 write!(out, "load generator ({} late writes)", units::count(*late_writes))

@@ -26,12 +26,16 @@ pub struct LoadResult {
     pub convergence_limit: Option<f64>,
     /// What that limit would be if it weren't shared with slower variants.
     pub own_convergence_limit: Option<f64>,
+    /// The rule that gave each step its keys, unless the user set the size of the state.
+    pub growing_state: Option<GrowingState>,
+    /// The most deliveries per CPU-second in a step that passed. `None` if the nodes are simulated.
+    pub peak_deliveries_per_cpu: Option<f64>,
     /// The lowest rate above `highest-passing` that fails reliably, if the cluster has a limit.
     pub lowest_failing: Option<f64>,
     /// Whether a long step passed at the sustained rate. In virtual time, three seeds also passed at that rate
     /// or a higher one.
     pub confirmed: bool,
-    /// Whether the rate is confirmed, and its steps are complete, lost no data and synced on schedule.
+    /// Whether the rate is confirmed, and its steps are complete and lost no data.
     pub is_comparable: bool,
     /// The kind of `cause`.
     pub limited_by: Bottleneck,
@@ -50,6 +54,22 @@ pub struct LoadResult {
     pub step_thresholds: BTreeSet<String>,
     /// The [`public_settings`](crate::Origin::public_settings), apart from those that the search replaces.
     pub changed_settings: Vec<Setting>,
+}
+
+/// Gives each step of a load test enough keys for its write rate.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub struct GrowingState {
+    /// The mean time between two writes to a key.
+    pub rewrite_seconds: f64,
+    /// The most keys that all writers together get.
+    pub keys_max: usize,
+}
+
+impl GrowingState {
+    /// The highest rate at which the state still grows, in writes per second.
+    pub fn capped_rate(self) -> f64 {
+        self.keys_max as f64 / self.rewrite_seconds
+    }
 }
 
 /// The role of a row in a load test.
@@ -157,6 +177,12 @@ impl Summary {
     /// The last step at the rate that a test reports.
     pub fn reported_step(&self, test: &LoadResult) -> Option<&Row> {
         self.rows.get(test.row?)
+    }
+
+    /// The state rule of the test with this index, if its cap applied to a step of the search.
+    pub fn capped_state(&self, test: usize) -> Option<GrowingState> {
+        let state = self.load_tests().get(test)?.growing_state?;
+        self.steps_by_rate(test).iter().any(|(step, _)| step.rate > state.capped_rate()).then_some(state)
     }
 
     /// The last step of a test's search at each rate, in ascending order. `test` is an index into `load`.

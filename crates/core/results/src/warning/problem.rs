@@ -25,6 +25,8 @@ pub mod code {
     pub const DEAD_DATA: &str = "dead-data";
     /// Skipped sync rounds make a strategy look cheaper than it is.
     pub const SYNC_BEHIND: &str = "sync-behind";
+    /// The real network between the hosts lost too many packets.
+    pub const NETWORK_LOSS: &str = "network-loss";
     /// The traffic was still rising or falling.
     pub const DRIFT: &str = "drift";
     /// A modeled link was saturated.

@@ -1,10 +1,14 @@
 //! Sentences about load tests.
 
 use rumormill_results::{
-    Bottleneck, LimitCause, LoadResult, Summary,
-    format::{time, writes_per_second},
+    Bottleneck, LimitCause, LoadResult, Row, Summary,
+    format::{bits, distinct, time, write_rate, writes_per_second},
+    metric,
     text::list,
 };
+
+use super::rows::gossip;
+use crate::format::range;
 
 /// With more tests, a title names only the extremes.
 const MAX_NAMED_TESTS: usize = 3;
@@ -19,50 +23,114 @@ pub(super) fn answer(summary: &Summary, nodes: &str) -> Option<String> {
         [test] => {
             let limit = match (&test.cause, test.limited_by) {
                 (Some(LimitCause::Resource { resource, .. }), _) => format!(", limited by the {resource}"),
+                (Some(LimitCause::Network { host, link, .. }), _) => {
+                    format!(", limited by the {link} of {host}")
+                }
                 (_, Bottleneck::None | Bottleneck::Unknown) => String::new(),
                 (_, other) => format!(", limited by the {other}"),
             };
             let duration = time(summary.reported_step(test)?.cluster()?.measured_seconds);
             Some(format!("{nodes} nodes sustain {} for {duration}{limit}", sustained(test)))
         }
+        all if all.len() <= MAX_NAMED_TESTS && summary.parameters().len() <= 1 => {
+            let setting =
+                link_rate(summary).map_or(format!("At {nodes} nodes"), |rate| format!("On {rate} links"));
+            Some(format!("{setting}, {}", ranking(summary)))
+        }
         all => {
-            let parameters = summary.parameters();
-            let name = |test: &LoadResult| {
-                let settings = Vec::from_iter(parameters.iter().map(|axis| axis.phrase(&test.point)));
-                let with = if settings.is_empty() { "" } else { " with " };
-                format!("{}{with}{}", test.variant, list(&settings))
-            };
-            if all.len() <= MAX_NAMED_TESTS && parameters.len() <= 1 {
-                let claims = all.iter().map(|test| match test.sustained {
-                    0.0 => format!("no rate passes for {}", name(test)),
-                    _ => format!("{} sustains {}", name(test), sustained(test)),
-                });
-                return Some(format!("At {nodes} nodes, {}", list(&Vec::from_iter(claims))));
-            }
-
             let by_rate =
                 |left: &&LoadResult, right: &&LoadResult| left.sustained.total_cmp(&right.sustained);
             let [low, high] = [all.iter().min_by(by_rate)?, all.iter().max_by(by_rate)?];
-            let [low, high] = [low, high].map(|test| format!("{} for {}", sustained(test), name(test)));
+            let [low, high] =
+                [low, high].map(|test| format!("{} for {}", sustained(test), name(summary, test)));
             Some(format!("The {} tests range from {low} to {high}", all.len()))
         }
     }
+}
+
+/// The rate of the links, if they are all alike and limit every test.
+fn link_rate(summary: &Summary) -> Option<String> {
+    let is_modeled_link = |test: &LoadResult| {
+        test.limited_by == Bottleneck::Link && matches!(test.cause, Some(LimitCause::Resource { .. }))
+    };
+    if !summary.load_tests().iter().all(is_modeled_link) {
+        return None;
+    }
+
+    let networks = summary.conditions().into_iter().map(|cluster| &cluster.network);
+    let rates = networks.flat_map(|network| {
+        let downlinks = network.down_bits_per_second.iter().filter(|rate| rate.is_some());
+        network.up_bits_per_second.iter().chain(downlinks)
+    });
+    if let [Some(rate)] = distinct(rates)[..] { Some(bits(*rate as f64)) } else { None }
+}
+
+/// `delta gossip sustains 600 writes/s, and full-state gossip 4`.
+fn ranking(summary: &Summary) -> String {
+    let mut tests = Vec::from_iter(summary.load_tests());
+    tests.sort_by(|left, right| right.sustained.total_cmp(&left.sustained));
+
+    let mut text = String::new();
+    for (index, test) in tests.iter().enumerate() {
+        let name = name(summary, test);
+        text += match index {
+            0 => "",
+            _ if index + 1 == tests.len() => ", and ",
+            _ => ", ",
+        };
+        text += &match (index, test.sustained) {
+            (_, 0.0) => format!("no rate passes for {name}"),
+            (0, _) => format!("{name} sustains {}", sustained(test)),
+            // The number of a setting would run into that of the rate.
+            _ if !summary.parameters().is_empty() => format!("{name} sustains {}", sustained(test)),
+            (_, rate) => format!("{name} {}{}", bound(test), write_rate(rate)),
+        };
+    }
+    text
+}
+
+/// `delta gossip`, or in a sweep `memberlist with 30 nodes`.
+fn name(summary: &Summary, test: &LoadResult) -> String {
+    let is_strategy = summary.reported_step(test).and_then(Row::strategy) == Some(&test.variant);
+    let variant = if is_strategy { gossip(&test.variant) } else { test.variant.clone() };
+
+    let settings = Vec::from_iter(summary.parameters().iter().map(|axis| axis.phrase(&test.point)));
+    if settings.is_empty() { variant } else { format!("{variant} with {}", list(&settings)) }
+}
+
+const fn bound(test: &LoadResult) -> &'static str {
+    if test.is_lower_bound() { "at least " } else { "" }
 }
 
 fn sustained(test: &LoadResult) -> String {
     if test.sustained == 0.0 {
         return "no passing rate".to_owned();
     }
-    let bound = if test.is_lower_bound() { "at least " } else { "" };
-    format!("{bound}{}", writes_per_second(test.sustained))
+    format!("{}{}", bound(test), writes_per_second(test.sustained))
 }
 
-/// The margin and the bottleneck of a single test.
+/// The bottleneck, the margin and the efficiency of a single test.
 pub(super) fn remark(test: &LoadResult) -> Option<String> {
     let mut text = format!("Bottleneck of {}: {}.", test.variant, test.show_bottleneck()?);
     if test.confirmed && test.highest_passing > test.sustained {
         let highest = writes_per_second(test.highest_passing);
         text += &format!(" The sustained rate leaves a margin below {highest}, the highest that passed.");
     }
+    if let Some(peak) = test.peak_deliveries_per_cpu {
+        text += &format!(
+            " The nodes peaked at {} deliveries per CPU-second.",
+            metric::DELIVERIES_PER_CPU.unit.show(peak)
+        );
+    }
     Some(text)
+}
+
+/// The rule for the state, which decides what full-state gossip sustains.
+pub(super) fn assumption(summary: &Summary) -> Option<String> {
+    let has_full_state = summary.rows.iter().any(|row| row.strategy() == Some("full"));
+    let states = summary.load_tests().iter().filter_map(|test| test.growing_state);
+    let interval = range(states.map(|state| state.rewrite_seconds), time).filter(|_| has_full_state)?;
+    Some(format!(
+        "Full-state gossip sustains more if each key is rewritten more often than every {interval}."
+    ))
 }

@@ -22,6 +22,7 @@ impl Answer<'_> {
         let summary = self.summary;
         match (&self.finding, summary.load_tests(), &summary.rows[..]) {
             (_, [test], _) => load::remark(test),
+            (_, [_, ..], _) => load::assumption(summary),
             (_, _, [row]) => {
                 let cluster = amount(&Figure::of(row, metric::BANDWIDTH_CLUSTER)?);
                 let busiest = amount(&Figure::of(row, metric::BANDWIDTH_NODE_MAX)?);

@@ -84,7 +84,7 @@ fn long_name(summary: &Summary, row: &Row) -> String {
     name + &settings(row, &parameters)
 }
 
-fn gossip(strategy: &str) -> String {
+pub(super) fn gossip(strategy: &str) -> String {
     format!("{} gossip", if strategy == "full" { "full-state" } else { strategy })
 }
 

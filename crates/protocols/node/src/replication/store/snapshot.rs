@@ -312,4 +312,10 @@ impl Snapshot {
             self.all_changed_logs().map(|(writer, log)| (writer, Cow::Borrowed(log.decoded()))).collect();
         StoredState { boot: self.boot.as_ref().map(|boot| &boot.warm), logs }
     }
+
+    /// Decodes one long log for [`stored_state`](Self::stored_state), and returns whether there was one left.
+    pub(crate) fn decode_next_long_log(&self) -> bool {
+        let mut logs = self.all_changed_logs().map(|(_, log)| log);
+        logs.find(|log| log.is_slow_to_decode()).map(|log| log.decoded()).is_some()
+    }
 }

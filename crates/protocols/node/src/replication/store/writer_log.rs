@@ -214,6 +214,11 @@ impl WriterLog {
         self.decoded.get_or_init(decode).as_ref().unwrap_or_else(|| self.entries())
     }
 
+    /// Whether [`decoded`](Self::decoded) has yet to go through enough writes to take about a millisecond.
+    pub(super) fn is_slow_to_decode(&self) -> bool {
+        self.len >= 1_024 && self.decoded.get().is_none()
+    }
+
     fn entries(&self) -> &Arc<[Entry]> {
         match &self.storage {
             Storage::Base { entries, .. } => entries,
