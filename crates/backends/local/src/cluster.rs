@@ -355,7 +355,14 @@ impl Cluster for LocalCluster {
 
         let shared = Arc::new(query.clone());
         let readers = self.node_query(move |reader, _, node| node.lifecycle.read_state(&shared, reader))?;
-        Ok(readers.into_iter().map(|reader| reader.finish(query)).collect())
+        thread::scope(|scope| {
+            let mut workers = Vec::new();
+            for reader in readers {
+                let finish = || reader.finish(query);
+                workers.push(thread::Builder::new().spawn_scoped(scope, finish).map_err(Error::no_thread)?);
+            }
+            Ok(workers.into_iter().map(|worker| worker.join().expect("hashing does not panic")).collect())
+        })
     }
 
     fn inspect(&mut self, members: &[NodeId], writers: &[NodeId]) -> Result<Vec<Inspection>, Error> {

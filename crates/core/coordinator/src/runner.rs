@@ -292,7 +292,7 @@ impl Runner<'_, '_> {
     /// Runs the phases that follow the warm-up.
     fn measure_and_inspect(&mut self) -> Result<Ending, Error> {
         match self.measure().and_then(|()| self.cool_down()) {
-            Ok(()) => ending_of(self.inspect()),
+            Ok(final_state) => ending_of(self.inspect(final_state)),
             Err(Abort::Interrupted) => self.drain_after_interruption(),
             Err(Abort::Failed(error)) => Err(error),
         }
@@ -312,19 +312,19 @@ impl Runner<'_, '_> {
         Ok(self.collect()?)
     }
 
-    /// Runs the cool-down, which begins at the end of the measured phase.
-    fn cool_down(&mut self) -> Result<(), Abort> {
+    /// Runs the cool-down, which begins at the end of the measured phase. Returns the final state if it had to read it.
+    fn cool_down(&mut self) -> Result<Option<StateReport>, Abort> {
         let duration = self.case.phases.cool_down;
         let start = self.measurement_schedule.measured.end;
         self.ticker.begin(Phase::CoolDown, start, Some(duration));
-        self.wait_until_settled(start + duration)?;
+        let final_state = self.wait_until_settled(start + duration)?;
 
         // The slowest writes end the cool-down, so the series must include its last fraction of a second.
         let now = self.cluster.sample_time();
         if now - self.ticker.last >= COLLECT_INTERVAL {
             self.tick(now)?;
         }
-        Ok(())
+        Ok(final_state)
     }
 
     /// Runs the measured phase, with a snapshot after each part.
@@ -408,9 +408,9 @@ impl Runner<'_, '_> {
         Ok(())
     }
 
-    /// Waits until nothing is in flight and all replicas have converged. After `end`, it only waits for
-    /// writes.
-    fn wait_until_settled(&mut self, end: Time) -> Result<(), Abort> {
+    /// Waits until nothing is in flight and all replicas have converged, and returns their state. After `end`, it
+    /// only waits for writes, and returns `None`.
+    fn wait_until_settled(&mut self, end: Time) -> Result<Option<StateReport>, Abort> {
         let mut next_comparison = self.cluster.now();
         while self.cluster.now() < end {
             let done = self.dispatcher.is_done()
@@ -422,7 +422,7 @@ impl Runner<'_, '_> {
             if done && self.cluster.now() >= next_comparison && self.check_agreement()? {
                 let state = self.read_state()?;
                 if !self.recorder.states_differ(&state) {
-                    return Ok(());
+                    return Ok(Some(state));
                 }
                 next_comparison = self.cluster.now() + CONSISTENCY_CHECK_INTERVAL;
             }
@@ -431,7 +431,7 @@ impl Runner<'_, '_> {
             self.advance((self.cluster.now() + COLLECT_INTERVAL).min(end))?;
         }
 
-        self.drain_writes()
+        self.drain_writes().map(|()| None)
     }
 
     /// Whether all live nodes have the right member count and know the latest generation of restarted nodes.
@@ -581,8 +581,9 @@ impl Runner<'_, '_> {
         Ok(())
     }
 
-    /// Records every live node's final membership view, versions and state.
-    fn inspect(&mut self) -> Result<(), Abort> {
+    /// Records every live node's final membership view, versions and state. A large state takes seconds to read, so
+    /// pass it if it is already known.
+    fn inspect(&mut self, final_state: Option<StateReport>) -> Result<(), Abort> {
         let now = self.cluster.now();
         self.inspect_members()?;
 
@@ -592,7 +593,7 @@ impl Runner<'_, '_> {
             self.recorder.record_final_versions(writers, &inspections);
         }
 
-        let state = self.read_state()?;
+        let state = final_state.map_or_else(|| self.read_state(), Ok)?;
         self.recorder.record_final_state(now, &state);
         Ok(())
     }

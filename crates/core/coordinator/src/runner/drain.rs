@@ -52,7 +52,7 @@ impl Runner<'_, '_> {
         self.recorder.end_measured_phase_early(snapshot);
 
         self.ticker.defer_interruption(Instant::now() + MAX_INTERRUPTED_DRAIN);
-        let ending = ending_of(self.cool_down().and_then(|()| self.inspect()))?;
+        let ending = ending_of(self.cool_down().and_then(|state| self.inspect(state)))?;
         Ok(if ending == Ending::Finished { Ending::Drained } else { ending })
     }
 }
