@@ -180,9 +180,13 @@ pub(crate) fn missing_samples(run: &Run, thresholds: &[Threshold]) -> Option<Ste
 
 /// Latency also rises after a fault, at any rate. That is left to the user's threshold, unless a resource is busy.
 fn has_backlog(run: &Run) -> bool {
-    let is_busy =
-        [link_utilization(run), cpu_utilization(run)].iter().any(|used| *used >= Some(RELAXED_UTILIZATION));
-    run.metrics.count(metric::BACKLOG_GROWS) > 0 && (run.conditions.faults.is_empty() || is_busy)
+    run.metrics.count(metric::BACKLOG_GROWS) > 0
+        && (run.conditions.faults.is_empty() || has_busy_resource(run))
+}
+
+/// Whether a link or a CPU was busy enough to delay anything.
+pub(crate) fn has_busy_resource(run: &Run) -> bool {
+    [link_utilization(run), cpu_utilization(run)].iter().any(|used| *used >= Some(RELAXED_UTILIZATION))
 }
 
 #[cfg(test)]

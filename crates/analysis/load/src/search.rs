@@ -87,6 +87,8 @@ struct FinishedStep {
 pub(crate) struct RateSearch {
     first_rate: f64,
     max_rate: f64,
+    /// The search gives up if this rate fails, unless it started or has passed at less than ten times as much.
+    floor: f64,
     is_simulated: bool,
     /// The reported rate as a fraction of the highest passing rate.
     margin: f64,
@@ -98,6 +100,7 @@ impl RateSearch {
         Self {
             first_rate,
             max_rate,
+            floor: 1.0,
             is_simulated,
             margin: if is_simulated { SIMULATED_MARGIN } else { REAL_MARGIN },
             tried: Vec::new(),
@@ -107,6 +110,11 @@ impl RateSearch {
     /// Starts at this rate if it is lower, because a higher one is known to fail.
     pub(crate) const fn start_at_most_at(&mut self, rate: f64) {
         self.first_rate = self.first_rate.min(rate);
+    }
+
+    /// Keeps the search from giving up at this rate, because a lower one may well pass.
+    pub(crate) fn continue_below(&mut self, rate: f64) {
+        self.floor = self.floor.min(rounded(rate / MAX_RAMP_FACTOR)).max(MIN_RATE);
     }
 
     pub(crate) fn record(&mut self, step: NextStep, outcome: &LoadStep) {
@@ -255,11 +263,11 @@ impl RateSearch {
         distinct(failures.map(|tried| (tried.step.length, tried.step.repetition))).len() > 1
     }
 
-    /// Backs off to `fraction` of the failed rate. Returns `None` once the search has reached its floor: 1
-    /// write/s, or a tenth of the starting or lowest passing rate if that is less.
+    /// Backs off to `fraction` of the failed rate. Returns `None` once the search has reached its floor, or a tenth
+    /// of the starting or lowest passing rate if that is less.
     fn below(&self, failed: f64, fraction: f64) -> Option<f64> {
         let passed = self.tried.iter().filter(|tried| tried.has_passed).map(|tried| tried.step.rate);
-        let lowest = rounded(passed.fold(self.first_rate, f64::min) / 10.0).clamp(MIN_RATE, 1.0);
+        let lowest = rounded(passed.fold(self.first_rate, f64::min) / 10.0).clamp(MIN_RATE, self.floor);
         (failed > lowest)
             .then(|| to_two_digits(failed * fraction + ROUNDING_TOLERANCE, f64::floor).max(lowest))
     }

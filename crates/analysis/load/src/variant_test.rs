@@ -199,6 +199,10 @@ impl<'a> VariantTest<'a> {
         if outcome.has_passed() {
             self.passed_steps.push((step.rate, result));
         } else {
+            // However few the writes, a smaller state takes less to send.
+            if evaluate::has_busy_resource(run) && self.plan.can_shrink_state(step.rate) {
+                self.search.continue_below(step.rate);
+            }
             self.failed_steps.push(FailedStep { step, result, failures });
         }
         self.search.record(step, &outcome);
