@@ -179,9 +179,17 @@ fn setting_differences(
     settings
 }
 
-/// Compares the rules that size the state. The time between rewrites follows from the measured latency, so it is a
-/// result and not a setting, and a cap only matters at the rates where it applies.
+/// Compares the rules that size the state. A cap only matters at the rates where it applies. The time between rewrites
+/// follows from the measured latency, so it only matters if it gave NEW an easier test.
 fn state_difference(pair: Sides<&LoadResult>) -> Option<String> {
+    if let Some((old, new)) = pair.old.growing_state.zip(pair.new.growing_state)
+        && old.rewrite_seconds > new.rewrite_seconds * (1.0 + LIMIT_TOLERANCE)
+    {
+        return Some(
+            "NEW has a smaller state at the same rate, because its keys are rewritten sooner".to_owned(),
+        );
+    }
+
     let is_capped = pair
         .iter()
         .any(|test| test.growing_state.is_some_and(|state| test.highest_passing > state.capped_rate()));

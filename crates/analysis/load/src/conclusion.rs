@@ -4,8 +4,8 @@ use std::ops::Add;
 
 use rumormill_results::{
     Bottleneck, Check, LimitCause, LoadResult, LoadStep, Metric, MetricGroup, Status, StepPurpose, Summary,
-    SummaryKind, Threshold, ThresholdResult, Value, Verdict, VerdictStatus, code, format::distinct,
-    merge_warnings, metric,
+    SummaryKind, Threshold, ThresholdResult, Verdict, VerdictStatus, code, format::distinct, merge_warnings,
+    metric,
 };
 
 use crate::variant_test::VariantTest;
@@ -131,7 +131,7 @@ fn judge(result: &mut LoadResult, test: &VariantTest<'_>, summary: &mut Summary)
     let check = |threshold: &Threshold| {
         let metric = threshold.metric();
         let value = match metric.group {
-            MetricGroup::Load => result.number(metric).map(Value::exact),
+            MetricGroup::Load => result.value(metric),
             _ => row.and_then(|row| row.metrics.get(metric)),
         };
         let passed = value.is_some_and(|value| threshold.accepts(value.number, value.is_lower_bound));

@@ -7,6 +7,7 @@ use rumormill_results::{MetricGroup, Run, Statistic, Threshold, metric};
 use crate::{
     plan::{FIRST_RATE, MIN_LATENCIES, StepPlan},
     search::{MIN_RATE, NextStep, StepLength, rounded},
+    state::rewrite_seconds_for,
 };
 
 const MIN_LIMIT_SECONDS: f64 = 1.0;
@@ -19,6 +20,8 @@ const FAST: Duration = Duration::from_millis(250);
 
 /// A load isn't light if it uses more of a link or a CPU, because queueing then makes the p99 depend on the seed.
 const MAX_UTILIZATION: f64 = 0.33;
+/// If no load is that light, this much use still means that the p99 is that of a backlog.
+const SATURATED_UTILIZATION: f64 = 0.9;
 /// A rate that fails is divided by this, until it is below 1 write/s and the state can't shrink any further.
 const BACKOFF_FACTOR: f64 = 4.0;
 
@@ -69,8 +72,12 @@ impl LightLoad {
         let needs_longer_step =
             step.length == StepLength::Short && Self::is_slow(run) && self.limit_seconds.is_some();
         let lighter = lighter(step, plan);
-        if self.has_kept_up && lighter.is_some() && self.is_raised_by_queueing(run, p99.number) {
+        let is_too_busy = |limit| self.sets_assumption(p99.number, plan) && peak_utilization(run) > limit;
+        if self.has_kept_up && lighter.is_some() && is_too_busy(MAX_UTILIZATION) {
             self.next = lighter;
+        } else if self.has_kept_up && is_too_busy(SATURATED_UTILIZATION) {
+            self.has_kept_up = false;
+            self.back_off(step, plan);
         } else if needs_longer_step && !is_overloaded {
             self.next = Some(NextStep { length: StepLength::Medium, ..step });
         } else if !self.has_kept_up {
@@ -87,10 +94,12 @@ impl LightLoad {
         self.next = lighter(step, plan);
     }
 
-    fn is_raised_by_queueing(&self, run: &Run, p99_seconds: f64) -> bool {
-        let resources = [metric::UPLINK, metric::DOWNLINK, metric::NODE_CPU];
+    /// Whether this p99 would raise the limit, or the size of the state.
+    fn sets_assumption(&self, p99_seconds: f64, plan: &StepPlan) -> bool {
         self.limit_seconds.is_some_and(|limit| LIMIT_FACTOR * p99_seconds > limit)
-            && resources.into_iter().any(|resource| run.metrics.or_zero(resource) > MAX_UTILIZATION)
+            || plan
+                .growing_state
+                .is_some_and(|state| rewrite_seconds_for(p99_seconds) > state.rewrite_seconds)
     }
 
     pub(crate) fn raise_limit(&mut self, seconds: f64) {
@@ -102,6 +111,11 @@ impl LightLoad {
         let text = format!("convergence-p99 <= {}s", self.limit_seconds?);
         Some(Threshold::parse(&text, false).expect("the limit is a finite number"))
     }
+}
+
+fn peak_utilization(run: &Run) -> f64 {
+    let resources = [metric::UPLINK, metric::DOWNLINK, metric::NODE_CPU];
+    resources.into_iter().map(|resource| run.metrics.or_zero(resource)).fold(0.0, f64::max)
 }
 
 /// The step at the next lower rate, if that is worth trying.

@@ -14,6 +14,9 @@ const REWRITE_SECONDS: f64 = 120.0;
 /// With slow gossip, that time is this multiple of the p99 convergence latency at a light load.
 const REWRITE_LATENCIES: f64 = 5.0;
 
+/// With bursts, it is this multiple of their interval, so that a burst overwrites only 2% of its own writes.
+const REWRITE_BURSTS: f64 = 25.0;
+
 /// The most bytes of values, and the most keys × nodes. They are fixed, so that all machines run the same steps.
 const MAX_STATE_BYTES: usize = 500_000_000;
 const MAX_REPLICATED_KEYS: usize = 50_000_000;
@@ -32,13 +35,18 @@ pub(crate) fn growing_state(case: &Case, has_external_code: bool) -> GrowingStat
     // Nodes that join later own keys too, and `cluster.constant_bytes` may take one.
     let per_owner = stored_keys / case.owner_count().max(writers(case));
     let keys_max = writers(case) * per_owner.clamp(1, MAX_KEYS_PER_NODE - 1);
-    GrowingState { rewrite_seconds: REWRITE_SECONDS, keys_max }
+    let rewrite_seconds = REWRITE_SECONDS.max(REWRITE_BURSTS * case.workload.burst_interval.as_secs_f64());
+    GrowingState { rewrite_seconds, keys_max }
 }
 
 /// Makes rewrites rare enough for a protocol with this p99 convergence latency.
 pub(crate) fn allow_for_latency(state: &mut GrowingState, p99: Duration) {
-    let seconds = (REWRITE_LATENCIES * p99.as_secs_f64() / 10.0).ceil() * 10.0;
-    state.rewrite_seconds = state.rewrite_seconds.max(seconds);
+    state.rewrite_seconds = state.rewrite_seconds.max(rewrite_seconds_for(p99.as_secs_f64()));
+}
+
+/// The time between rewrites that a p99 convergence latency calls for, rounded up to ten seconds.
+pub(crate) fn rewrite_seconds_for(p99_seconds: f64) -> f64 {
+    (REWRITE_LATENCIES * p99_seconds / 10.0).ceil() * 10.0
 }
 
 /// The keys of each writer at a rate in writes per second.

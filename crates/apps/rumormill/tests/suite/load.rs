@@ -162,6 +162,35 @@ fn slow_gossip_gets_enough_keys_and_so_do_the_other_variants() {
     assert!((4.99..5.5).contains(&latencies), "{tests:#}");
 }
 
+/// The first step has 1.2 MB of state, which takes 20 s to send. That says nothing about how slow the gossip is.
+#[test]
+#[ignore = "slow: runs several load tests"]
+fn a_backlog_does_not_pass_for_slow_gossip() {
+    let options = "--on sim --fidelity message -n 5 --sync full --set network.rate=500kbit";
+    let variant = load(dir().path(), &format!("{options} --threshold convergence-p99<=10s"), 0);
+
+    assert_eq!(variant["growing_state"]["rewrite_seconds"], 120.0, "{variant:#}");
+    assert_eq!(variant["limited_by"], "link");
+}
+
+#[test]
+fn a_burst_does_not_overwrite_itself() {
+    let options = "--on sim --fidelity message -n 4 --sync delta --set workload.burst_interval=30s";
+    let variant = load(dir().path(), &format!("{options} --value-size 16B --max-rate 10"), 0);
+    assert_eq!(variant["sustained"], 10.0, "{variant:#}");
+}
+
+#[test]
+#[ignore = "slow: runs several load tests"]
+fn a_variant_that_saturates_at_every_rate_does_not_loosen_the_limit_of_the_others() {
+    let dir = dir();
+    load(dir.path(), "--on sim --fidelity message -n 4 --sync full,delta --set network.rate=20kbit", 1);
+    let tests = summary(&dir.path().join("out"))["load"].clone();
+
+    assert_eq!(tests[0]["sustained"], 0.0, "{tests:#}");
+    assert_eq!(tests[1]["convergence-limit"], tests[1]["own_convergence_limit"], "{tests:#}");
+}
+
 #[test]
 #[ignore = "slow: runs several load tests"]
 fn diff_compares_the_rule_for_the_state_and_not_the_keys() {

@@ -1,7 +1,7 @@
 //! The tables of a load test.
 
 use rumormill_results::{
-    Row, Status, Summary,
+    LimitCause, Row, Status, Summary,
     format::{bytes, distinct, time, write_rate, writes_per_second},
     metric, units,
 };
@@ -115,7 +115,11 @@ fn steps(summary: &Summary, test: usize) -> Vec<Block> {
             reasons.push(Fact::new(format!("fails at {rate}"), step.problems.join("; ")));
         } else if step.rate > summary.load_tests()[test].highest_passing {
             line.tone = Some(Tone::Warning);
-            reasons.push(Fact::new(format!("unsure at {rate}"), "passed, but too briefly to count"));
+            let doubt = match summary.load_tests()[test].cause {
+                Some(LimitCause::Capacity { rate, .. }) if step.rate >= rate => "a later step didn't fit",
+                _ => "too briefly to count",
+            };
+            reasons.push(Fact::new(format!("unsure at {rate}"), format!("passed, but {doubt}")));
         }
     }
     vec![Block::Table(table), Block::Facts(reasons)]

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use rumormill_scenario::Setting;
 use serde::{Deserialize, Serialize};
 
-use crate::{Bottleneck, LimitCause, Metric, Point, Row, Status, Summary, format::write_rate, metric};
+use crate::{Bottleneck, LimitCause, Metric, Point, Row, Status, Summary, Value, format::write_rate, metric};
 
 /// The load test of one variant at one sweep point. Rates are in writes per second.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -139,6 +139,16 @@ impl LoadResult {
             metric::CONVERGENCE_LIMIT => self.convergence_limit,
             _ => self.errors.get(&metric.name()).map(|count| *count as f64),
         }
+    }
+
+    /// Like [`number`](Self::number), but says whether a rate is only a lower bound.
+    pub fn value(&self, metric: Metric) -> Option<Value> {
+        let number = self.number(metric)?;
+        let is_rate = [metric::SUSTAINED, metric::HIGHEST_PASSING].contains(&metric);
+        Some(Value {
+            is_lower_bound: is_rate && number > 0.0 && self.is_lower_bound(),
+            ..Value::exact(number)
+        })
     }
 
     /// Whether the sustained rate is final.

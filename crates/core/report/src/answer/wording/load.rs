@@ -8,7 +8,6 @@ use rumormill_results::{
 };
 
 use super::rows::gossip;
-use crate::format::range;
 
 /// With more tests, a title names only the extremes.
 const MAX_NAMED_TESTS: usize = 3;
@@ -129,7 +128,8 @@ pub(super) fn remark(test: &LoadResult) -> Option<String> {
 pub(super) fn assumption(summary: &Summary) -> Option<String> {
     let has_full_state = summary.rows.iter().any(|row| row.strategy() == Some("full"));
     let states = summary.load_tests().iter().filter_map(|test| test.growing_state);
-    let interval = range(states.map(|state| state.rewrite_seconds), time).filter(|_| has_full_state)?;
+    let shortest_seconds = states.map(|state| state.rewrite_seconds).reduce(f64::min);
+    let interval = time(shortest_seconds.filter(|_| has_full_state)?);
     Some(format!(
         "Full-state gossip sustains more if each key is rewritten more often than every {interval}."
     ))

@@ -84,6 +84,7 @@ fn violation(threshold: &Threshold, check: &Check) -> String {
         (true, None) if check.is_lower_bound => format!("{fact}, and may be above {limit}"),
         (true, None) => format!("{fact}, which is too uncertain to check against {limit}"),
         _ if value > threshold.limit() => format!("{fact}, above {limit}"),
+        _ if !threshold.is_upper && check.is_lower_bound => format!("{fact}, but may be below {limit}"),
         _ if value < threshold.limit() => format!("{fact}, below {limit}"),
         _ => format!("{fact}, which isn't {} {limit}", if threshold.is_upper { "below" } else { "above" }),
     }
