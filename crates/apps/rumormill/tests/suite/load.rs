@@ -59,7 +59,8 @@ fn dir() -> tempfile::TempDir {
 #[ignore = "slow: runs several load tests"]
 fn only_the_users_settings_are_reported_as_unused() {
     let warns = |options: &str| {
-        let stateless = "--on sim --nodes 5 --writers 2 --protocol memberlist --rate 1 --max-rate 1";
+        let stateless =
+            "--on sim -n 5 --writers 2 --protocol memberlist --value-size 16B --rate 1 --max-rate 1";
         let result = json(&output(dir().path(), &format!("load --json --quiet {stateless} {options}")));
         result.to_string().contains("settings-without-effect")
     };
@@ -335,7 +336,7 @@ fn steps_with_faults_are_equally_long_at_any_rate() {
 #[ignore = "slow: simulates gigabytes of writes"]
 fn a_lack_of_memory_ends_the_search_with_a_lower_bound() {
     let dir = dir();
-    let script = "ulimit -v 488000 && \
+    let script = "ulimit -v 700000 && \
         exec \"$0\" load --on sim -n 3 --set network.rate=10gbit --value-size 30kB --json";
     let mut shell = crate::process::clean_command("sh");
     shell.current_dir(dir.path()).args(["-c", script, crate::support::binary()]);

@@ -132,8 +132,10 @@ fn growing_state(summary: &Summary, row: &Row) -> Option<String> {
     Some(bytes(cluster.workload.state_bytes_per_node? * cluster.nodes as f64))
 }
 
-/// How the state grows with the rate, unless the user fixed it.
+/// How the state grows with the rate, unless the user fixed it or the nodes keep none.
 pub(super) fn state_rule(summary: &Summary) -> Option<String> {
+    summary.rows.iter().find_map(|row| growing_state(summary, row))?;
+
     let tests = summary.load_tests();
     let interval = range(tests.iter().filter_map(|test| Some(test.growing_state?.rewrite_seconds)), time)?;
     let mut text = format!("grows with the rate, so that a key is rewritten about every {interval}");
