@@ -1,10 +1,23 @@
-//! Merges presets, scenario files and `key=value` overrides into a [`Scenario`](crate::Scenario).
+//! Merges presets, scenario files and `key=value` overrides, and resolves them into cases.
 
 mod check;
+mod defaults;
 #[cfg(test)]
 mod fuzz;
+mod groups;
+pub mod key;
 mod location;
+pub(crate) mod matrix;
+mod regions;
 mod resolve;
+mod sizes;
+mod stages;
+mod table;
+mod trace;
+mod values;
+mod workloads;
+mod write_rate;
+mod zones;
 
 use std::{
     path::{Path, PathBuf},
@@ -17,16 +30,16 @@ use toml::{Table, Value};
 
 use crate::{
     Fault, Protocols, RUMORMILL, Shape, Trace, ValueFile,
-    keys::{self, search::unknown_key_error},
-    matrix::axis::{self, Axis},
-    paths::{self, invalid_value},
-    preset,
-    protocols::is_file_name,
-    regions, stages,
-    table::TextFile,
-    topology, window,
-    workload::{named, sizes},
-    zones,
+    builder::matrix::axis::{self, Axis},
+    catalog::{self, protocols::is_file_name, search::unknown_key_error},
+    settings::{
+        built_in::presets,
+        network::FILE_EXPECTED,
+        phases,
+        sizes::WRITE_BYTES,
+        syntax::paths::{self, invalid_value},
+    },
+    settings::{built_in::workloads::KEY as WORKLOAD_KEY, stages::KEY as STAGE_KEY},
 };
 
 /// Maximum number of segments in a key path. Deeply nested tables would overflow the stack.
@@ -74,7 +87,7 @@ impl ScenarioBuilder {
     /// inline contents.
     fn file(&self, key: &str, value: &Value) -> Result<(String, String), Error> {
         let Some(text) = value.as_str() else {
-            return Err(invalid_value(key, value, TextFile::EXPECTED));
+            return Err(invalid_value(key, value, FILE_EXPECTED));
         };
 
         if text.contains('\n') {
@@ -103,8 +116,8 @@ impl ScenarioBuilder {
     /// # Errors
     /// If the preset does not exist.
     pub fn apply_preset(&mut self, name: &str) -> Result<(), Error> {
-        self.overlay(preset::text(name)?)?;
-        self.has_default_size = self.get(sizes::WRITE_BYTES).is_some();
+        self.overlay(presets::text(name)?)?;
+        self.has_default_size = self.get(WRITE_BYTES).is_some();
         Ok(())
     }
 
@@ -145,13 +158,13 @@ impl ScenarioBuilder {
         check::table("", &mut layer, &self.protocols, entry)?;
 
         // Expand built-in names first, so that the layer's other keys can override them.
-        if let Some(name) = paths::take(&mut layer, named::KEY) {
+        if let Some(name) = paths::take(&mut layer, WORKLOAD_KEY) {
             self.apply_workload(&name)?;
         }
         self.remove_replaced_sizes(&layer)?;
-        if layer.get(stages::KEY).is_some_and(|stages| stages.get(0).is_some()) {
+        if layer.get(STAGE_KEY).is_some_and(|stages| stages.get(0).is_some()) {
             // Stages override a duration set by an earlier layer.
-            self.remove(window::KEY);
+            self.remove(phases::MEASURE_KEY);
         }
 
         // Setting a key to a single value stops sweeping it.
@@ -162,26 +175,6 @@ impl ScenarioBuilder {
 
         self.apply_topology(&mut layer)?;
         paths::merge(&mut self.explicit, layer);
-        Ok(())
-    }
-
-    /// Replaces all zones and the links between them, if `layer` has a topology or a latency matrix.
-    fn apply_topology(&mut self, layer: &mut Table) -> Result<(), Error> {
-        let mut topology = match (paths::take(layer, regions::KEY), layer.remove("topology")) {
-            (Some(matrix), _) => {
-                let (name, text) = self.file(regions::KEY, &matrix)?;
-                regions::read(TextFile { name: &name, text: &text })?
-            }
-            (None, Some(name)) => topology::expand(&name),
-            (None, None) => return Ok(()),
-        };
-        if let Some(own) = layer.get("zones").filter(|_| !topology.is_empty()) {
-            zones::keep(&mut topology, own)?;
-        }
-
-        self.remove("zones");
-        self.remove("network.between");
-        paths::merge(&mut self.explicit, topology);
         Ok(())
     }
 
@@ -273,7 +266,7 @@ impl ScenarioBuilder {
         let Some(Value::Table(table)) = chosen else {
             let which =
                 number.map_or_else(|| format!("a single {list}"), |number| format!("{list} {number}"));
-            let Some(Shape::List(example)) = keys::fixed(list).map(|key| &key.shape) else {
+            let Some(Shape::List(example)) = catalog::fixed(list).map(|key| &key.shape) else {
                 unreachable!("`{list}` is a list")
             };
             let hint = match count {
@@ -288,7 +281,7 @@ impl ScenarioBuilder {
         };
 
         table.insert(name.to_owned(), value);
-        if list == stages::KEY && name == "duration" {
+        if list == STAGE_KEY && name == "duration" {
             self.remove("phases.measure");
         }
 

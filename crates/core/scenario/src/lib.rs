@@ -4,88 +4,82 @@
 //! [`ScenarioBuilder::finish`] then resolves those settings, a [`Scenario`], into an immutable [`Case`].
 //! [`ScenarioBuilder::into_matrix`] does the same for each point of a parameter sweep.
 //!
+//! The crate has four folders, and each uses only the ones above it:
+//!
+//! | Folder | Subject | What to add there |
+//! |---|---|---|
+//! | `settings` | What a file can say | A key, as a field of its table. A kind of fault, in `fault/kind.rs` |
+//! | `catalog` | The keys and protocols that exist | Nothing, because it reads them from `settings` |
+//! | `case` | Validation, and what follows from the settings | A rule that spans keys, in `rules.rs` |
+//! | `builder` | From layers to a case | A default that depends on other keys, in `defaults.rs` |
+//!
 //! Each protocol declares its own `[node]` settings and is registered in [`Protocols`].
 
-mod builder;
-mod case;
-mod crash_round;
-mod differences;
-mod drain;
-mod fault;
-mod fidelity;
-mod group;
-mod history;
-pub mod key;
-mod keys;
-pub mod limits;
-mod matrix;
-mod mode;
-mod name;
-mod node_selector;
-mod paths;
-mod plan;
-mod planned_fault;
-mod preset;
-mod protocols;
-mod rate;
-mod recurrence;
-mod regions;
-mod rules;
-mod seeds;
-mod selection;
+// What a file can say.
 mod settings;
-mod size;
-mod stages;
-mod support;
-mod table;
+
+pub use settings::{
+    Scenario,
+    built_in::{
+        description,
+        presets::{PRESET_AGE, PRESETS, presets},
+        topologies::topologies,
+    },
+    cluster::{Boot, ClusterSettings, Owners, TYPICAL_CPU_PER_PACKET},
+    fault::{Direction, Fault, FaultKind, FaultSettings, HostState, RecurrenceTiming, RestartAddress},
+    group::Group,
+    limits::{self, MAX_KEYS_PER_NODE, MAX_REAL_FULL_STATE_NODES},
+    network::{CongestionControl, NetworkSettings},
+    node::{ProtocolSettings, RUMORMILL},
+    phases::Phases,
+    run::{BackendKind, Clock, Fidelity, RunSettings},
+    stages::WriteStage,
+    syntax::{
+        link_rate::{ParseRateError, Rate},
+        node_selector::NodeSelector,
+        paths::shortened,
+        seeds::Seeds,
+        values::{ValueFile, Values},
+        writers::Writers,
+    },
+    trace::{
+        MembershipChange, StoredData, Trace, TraceNode, TraceOutline, TraceValue, TraceWindow, TraceWrite,
+        WriteSource,
+    },
+    workload::{MAX_WRITES_PER_SECOND, MeasuredNodes, WorkloadSettings},
+    write_totals::WriteTotals,
+    writes::{FixedWrites, Writer},
+    zones::{NetworkPath, Zone, ZoneLink},
+};
+
+// The keys and protocols that exist.
+mod catalog;
+
+pub use catalog::{
+    ScenarioKey, Shape, fixed_unit, keys, node_unit,
+    protocols::{DeclaredProtocol, Protocols},
+    schema::json_schema,
+    search::search,
+};
+
+// Validated settings, and what follows from them.
+mod case;
+
+pub use case::{
+    differences::{
+        KeyDifference, Setting, changed_settings, differences, explicit_differences, explicit_settings,
+    },
+    fidelity::MAX_AUTO_QUIC_NODES,
+    mode::Mode,
+    plan::{FaultPlan, planned_fault::PlannedFault, recurrence::Recurrence},
+    unused_keys::{is_used, unused_keys},
+    validated::Case,
+};
+
+// From layers to a case.
+mod builder;
+
+pub use builder::{ReadText, ScenarioBuilder, key, matrix::Matrix};
+
 #[cfg(test)]
 mod testing;
-mod topology;
-mod trace;
-mod unused_keys;
-mod warm_up;
-mod window;
-mod workload;
-mod writes;
-mod zones;
-
-pub use builder::{ReadText, ScenarioBuilder};
-pub use case::Case;
-pub use differences::{
-    KeyDifference, Setting, changed_settings, differences, explicit_differences, explicit_settings,
-};
-pub use fault::{Direction, Fault, FaultKind, FaultSettings, HostState, RecurrenceTiming, RestartAddress};
-pub use fidelity::{Fidelity, MAX_AUTO_QUIC_NODES};
-pub use group::Group;
-pub use keys::{ScenarioKey, Shape, fixed_unit, keys, node_unit, schema::json_schema, search::search};
-pub use limits::{MAX_KEYS_PER_NODE, MAX_REAL_FULL_STATE_NODES};
-pub use matrix::Matrix;
-pub use mode::{BackendKind, Clock, Mode};
-pub use node_selector::NodeSelector;
-pub use paths::shortened;
-pub use plan::FaultPlan;
-pub use planned_fault::PlannedFault;
-pub use preset::{PRESET_AGE, PRESETS, description, presets};
-pub use protocols::{DeclaredProtocol, ProtocolSettings, Protocols, RUMORMILL};
-pub use rate::{ParseRateError, Rate};
-pub use recurrence::Recurrence;
-pub use seeds::Seeds;
-pub use settings::{
-    Phases, RunSettings, Scenario,
-    cluster::{Boot, ClusterSettings, Owners, TYPICAL_CPU_PER_PACKET},
-    network::{CongestionControl, NetworkSettings},
-    workload::{MAX_WRITES_PER_SECOND, MeasuredNodes, WorkloadSettings},
-};
-pub use stages::WriteStage;
-pub use topology::topologies;
-pub use trace::{
-    MembershipChange, Trace, TraceNode, TraceOutline, TraceValue, TraceWindow, TraceWrite, WriteSource,
-};
-pub use unused_keys::{is_used, unused_keys};
-pub use workload::{
-    sizes::StoredData,
-    values::{ValueFile, Values},
-    writers::Writers,
-};
-pub use writes::{FixedWrites, WriteTotals, Writer};
-pub use zones::{NetworkPath, Zone, ZoneLink};

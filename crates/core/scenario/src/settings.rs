@@ -3,15 +3,30 @@
 //! `rumormill keys` shows their doc comments to users. Shorthands such as `topology` are `None` once the
 //! builder has expanded them.
 
+pub(crate) mod built_in;
 pub(crate) mod cluster;
+pub(crate) mod durations;
+pub(crate) mod fault;
+pub(crate) mod group;
+pub mod limits;
 pub(crate) mod network;
+pub(crate) mod node;
+pub(crate) mod phases;
+pub(crate) mod run;
+pub(crate) mod sizes;
+pub(crate) mod stages;
+pub(crate) mod syntax;
+pub(crate) mod trace;
 pub(crate) mod workload;
+pub(crate) mod write_totals;
+pub(crate) mod writes;
+pub(crate) mod zones;
 
-use std::{collections::BTreeMap, time::Duration};
+use std::collections::BTreeMap;
 
 use rumormill_protocol::{
-    MAX_ZONES, Subject,
-    settings::{As, DAY, Integer, Span},
+    MAX_ZONES, NodeId, NodeSet, Subject,
+    settings::{As, Integer},
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -19,10 +34,15 @@ use smart_default::SmartDefault;
 use toml::Table;
 
 use crate::{
-    BackendKind, Clock, ClusterSettings, Fault, Fidelity, FixedWrites, Group, NetworkSettings,
-    ProtocolSettings, RUMORMILL, WorkloadSettings, WriteStage, Zone, matrix, name::Name, paths,
-    topology::Topology, trace, window::Window, workload::sizes,
+    BackendKind, ClusterSettings, Fault, FixedWrites, Group, NetworkSettings, Phases, ProtocolSettings,
+    RUMORMILL, Rate, RunSettings, Trace, TraceNode, WorkloadSettings, WriteStage, Zone,
+    settings::{
+        built_in::topologies::Topology,
+        syntax::{name::Name, paths},
+    },
 };
+
+const MATRIX_EXPECTED: &str = r#"a table of lists such as {"node.fanout" = [2, 3]}"#;
 
 /// The cluster, network, workload and faults of a benchmark.
 #[derive(Clone, Debug, PartialEq, SmartDefault, Serialize, Deserialize, JsonSchema)]
@@ -49,7 +69,7 @@ pub struct Scenario {
     #[schemars(extend("x-expected" = r#"a list of up to 100 strings, such as ["convergence-p99 < 2s"]"#))]
     pub thresholds: Vec<String>,
     /// Parameter sweep. Runs every combination of the listed values, such as `nodes = [50, 200]`.
-    #[schemars(with = "BTreeMap<String, serde_json::Value>", extend("x-expected" = matrix::EXPECTED))]
+    #[schemars(with = "BTreeMap<String, serde_json::Value>", extend("x-expected" = MATRIX_EXPECTED))]
     pub matrix: Option<Table>,
     /// The other top-level keys.
     #[serde(flatten)]
@@ -86,25 +106,6 @@ pub struct Scenario {
     pub faults: Vec<Fault>,
 }
 
-/// The top-level settings in a scenario file.
-#[derive(Clone, Debug, PartialEq, SmartDefault, Serialize, Deserialize, JsonSchema)]
-#[serde(default)]
-pub struct RunSettings {
-    /// Seed for the random number generators.
-    #[default(1)]
-    #[serde(with = "Integer::<0, { usize::MAX / 2 }, u64>")]
-    pub seed: u64,
-    /// Backend that runs the nodes.
-    pub(crate) on: BackendKind,
-    /// Level of detail in a simulation.
-    #[default(Fidelity::Auto)]
-    pub(crate) fidelity: Fidelity,
-    /// Clock that drives real nodes. `load`, external programs, and multi-host or multi-process runs always
-    /// use real time.
-    #[default(Clock::Stepped)]
-    pub(crate) clock: Clock,
-}
-
 impl Scenario {
     /// The code under test.
     pub const fn subject(&self) -> &Subject {
@@ -114,6 +115,47 @@ impl Scenario {
     /// The code under test as each group configures it, and then as the other nodes do.
     pub fn subjects(&self) -> impl Iterator<Item = &Subject> {
         self.groups.iter().map(|group| &group.node.subject).chain([self.subject()])
+    }
+
+    /// Yields each group's members and settings.
+    pub fn groups(&self) -> impl Iterator<Item = (NodeSet, &ProtocolSettings)> {
+        let members = group::members(&self.groups, self.cluster.nodes).into_iter().map(NodeSet::from_iter);
+        members.zip(self.groups.iter().map(|group| &group.node))
+    }
+
+    /// Yields the members and `[uplink, downlink]` rates of each group that overrides either rate.
+    pub fn group_link_rates(&self) -> impl Iterator<Item = (NodeSet, [Rate; 2])> {
+        let members = group::members(&self.groups, self.cluster.nodes);
+        let groups = members.into_iter().zip(&self.groups);
+        groups.filter(|(_, group)| group.uplink_rate.or(group.downlink_rate).is_some()).map(
+            |(nodes, group)| {
+                let rates = [
+                    group.uplink_rate.unwrap_or(self.network.rate),
+                    group.downlink_rate.unwrap_or(self.network.downlink_rate),
+                ];
+                (nodes.into_iter().collect(), rates)
+            },
+        )
+    }
+
+    /// The trace, if it supplies the state and the writes.
+    pub fn traced_workload(&self) -> Option<&Trace> {
+        self.workload.trace.as_ref().filter(|trace| trace.is_workload())
+    }
+
+    /// The nodes that the trace names.
+    pub fn traced_nodes(&self) -> impl Iterator<Item = (NodeId, &TraceNode)> {
+        self.workload.trace.iter().flat_map(|trace| {
+            let nodes = trace.outline.nodes.iter().enumerate();
+            nodes.map(|(index, node)| (trace.node_id(index, self.cluster.nodes), node))
+        })
+    }
+
+    /// The default of `phases.crash_round`. Faults, churn and traces have their own questions to answer.
+    pub fn has_crash_round_by_default(&self) -> bool {
+        let workload = &self.workload;
+        let has_churn = workload.joins_per_second + workload.leaves_per_second > 0.0;
+        self.faults.is_empty() && !has_churn && workload.trace.is_none()
     }
 
     /// Serializes the scenario as TOML from which the builder creates an equal scenario.
@@ -154,42 +196,4 @@ impl Scenario {
         }
         table
     }
-}
-
-/// `[phases]`: the duration of each phase of a run.
-#[derive(Clone, Debug, PartialEq, SmartDefault, Serialize, Deserialize, JsonSchema)]
-#[serde(default)]
-pub struct Phases {
-    /// How long the workload runs before measurement starts. The default is extended if the sync strategy
-    /// needs longer to reach a steady state, but an explicit value is used as is.
-    #[default(Duration::from_secs(5))]
-    #[serde(with = "Span::<0, DAY>")]
-    pub warm_up: Duration,
-    /// Start the fault schedule this long before the measured phase, so that `fault.at` counts from
-    /// there. Must not exceed `warm_up`.
-    #[serde(with = "Span::<0, DAY>")]
-    pub fault_lead_time: Duration,
-    /// Duration of the measured phase. `"auto"` is 35 s, or longer if writes are rare or the sync interval
-    /// is long. With faults, it lasts until 30 s after the last one has ended.
-    #[serde(with = "As::<Window>")]
-    pub measure: Duration,
-    /// How long to wait after the measured phase for writes to converge and failures to be detected. The
-    /// wait is extended while writes are still arriving, by up to 300 gossip rounds or an hour (less in
-    /// `load`). If you set less than 30 s, the wait is never extended.
-    #[default(Duration::from_secs(60))]
-    #[serde(with = "Span::<0, DAY>")]
-    pub cool_down: Duration,
-    /// Whether to measure detection latency after the cool-down, by crashing 10% of the nodes (at most 30)
-    /// with no writes running. Defaults to false with faults, churn or a trace. If you enable it there, the
-    /// cluster must recover during the cool-down. Use `repetitions` for more samples.
-    #[default(true)]
-    pub crash_round: bool,
-}
-
-impl Phases {
-    /// The longest warm-up, unless the scenario asks for more.
-    pub const MAX_AUTO_WARM_UP: Duration = Duration::from_secs(300);
-
-    /// A shorter cool-down is a deliberate cutoff, so it is never extended.
-    pub const MIN_FULL_COOL_DOWN: Duration = Duration::from_secs(30);
 }

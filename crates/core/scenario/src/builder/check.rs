@@ -1,12 +1,14 @@
 //! Checks a layer one key at a time, so that an error can name the key and say what it expects.
 
+mod fault;
+
 use rumormill_protocol::Error;
 use toml::{Table, Value};
 
 use crate::{
-    Protocols, ScenarioKey, Shape, fault,
-    keys::{self, search::unknown_key_error},
-    paths::{self, invalid_value},
+    Protocols, ScenarioKey, Shape,
+    catalog::{self, search::unknown_key_error},
+    settings::syntax::paths::{self, invalid_value},
 };
 
 /// Checks and normalizes the table at `prefix`. Within a list, `entry` tracks the index of the current table.
@@ -18,7 +20,8 @@ pub(super) fn table(
 ) -> Result<(), Error> {
     for (name, value) in layer {
         let path = paths::join(prefix, name);
-        let key = keys::find(&path, protocols).ok_or_else(|| unknown_path_error(&path, value, protocols))?;
+        let key =
+            catalog::find(&path, protocols).ok_or_else(|| unknown_path_error(&path, value, protocols))?;
         check_length(key, value)?;
 
         match (&key.shape, value) {
@@ -30,8 +33,9 @@ pub(super) fn table(
             }
             // Lists can be long, and only serde reads their values, so skip the round trip.
             (Shape::Value, value)
-                if entry.is_some() && keys::node_setting(&path).is_none() && keys::is_valid(&path, value) => {
-            }
+                if entry.is_some()
+                    && catalog::node_setting(&path).is_none()
+                    && catalog::is_valid(&path, value) => {}
             (_, value) => *value = key.accept(&path, &path, value, protocols)?,
         }
     }

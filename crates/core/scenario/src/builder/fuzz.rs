@@ -6,7 +6,7 @@ use proptest::{
     test_runner::RngSeed,
 };
 
-use crate::{ScenarioBuilder, changed_settings, keys, preset, testing, unused_keys};
+use crate::{ScenarioBuilder, changed_settings, keys, settings::built_in::presets, testing, unused_keys};
 
 /// Values at the edges of each syntax, and values with the wrong shape.
 const VALUES: &str = r#"0; 1; 2; 7; 64; -1; 0.5; 1e308; nan; 9223372036854775807; true; 1979-05-27;
@@ -38,7 +38,7 @@ proptest! {
 
     #[test]
     fn a_matrix_is_rejected_or_prints_a_file_with_the_same_cases(
-        name in select(Vec::from_iter(preset::presets())),
+        name in select(Vec::from_iter(presets::presets())),
         settings in prop::collection::vec(settings(), 1..16),
     ) {
         let mut builder = testing::preset(name);
@@ -67,7 +67,7 @@ proptest! {
 
     #[test]
     fn a_damaged_file_never_panics(
-        (_, text) in select(Vec::from_iter(preset::all().copied())),
+        (_, text) in select(Vec::from_iter(presets::all().copied())),
         edits in prop::collection::vec((any::<Index>(), r#"[\[\]{}=.,"'#\n0-9a-z%é-]{0,2}"#), 1..4),
     ) {
         let lines = text.split_inclusive('\n').filter(|line| !line.starts_with('#'));

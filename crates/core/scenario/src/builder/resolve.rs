@@ -1,15 +1,13 @@
-//! Turns the merged layers into a [`Case`], filling in the defaults that depend on other keys.
+//! Turns the merged layers into a [`Case`].
 
-use rumormill_protocol::{Error, SubjectKind};
+use rumormill_protocol::{Error, Features, SubjectKind};
 
 use crate::{
-    BackendKind, Boot, Case, Clock, Fault, Scenario, ScenarioBuilder, key,
-    paths::invalid_value,
-    protocols::PRESET,
-    rules,
-    seeds::{self, Seeds},
-    settings::network::SIMULATED_LATENCY,
-    workload::rate,
+    BackendKind, Case, Fault, Scenario, ScenarioBuilder,
+    builder::{groups, key, stages, write_rate, zones},
+    case::{rules, support},
+    settings::node::PRESET,
+    settings::syntax::paths::invalid_value,
 };
 
 impl ScenarioBuilder {
@@ -23,22 +21,23 @@ impl ScenarioBuilder {
     }
 
     /// Validates complete settings, and adapts them to their subject.
-    pub(crate) fn resolve(&self, mut scenario: Scenario) -> Result<Case, Error> {
+    pub(super) fn resolve(&self, mut scenario: Scenario) -> Result<Case, Error> {
         rules::check_totals(&scenario)?;
-        let mut case = if scenario.subject().kind == SubjectKind::Program {
+        let mut skipped = Features::empty();
+        if scenario.subject().kind == SubjectKind::Program {
             scenario.run.on = BackendKind::Programs;
-            Case::new(scenario)?.without_unsupported()?
-        } else {
-            Case::new(scenario)?
-        };
+            skipped = Case::new(scenario.clone(), skipped)?.unsupported();
+            support::remove(&mut scenario, skipped);
+        }
+        scenario.phases.warm_up = self.warm_up(&scenario);
 
-        case.check_per_node_rate(self.get(rate::KEY))?;
-        case.scenario.phases.warm_up = self.warm_up(&case);
+        let case = Case::new(scenario, skipped)?;
+        write_rate::check_growth(&case, self.get(key::WRITES_PER_SECOND.path))?;
         Ok(case)
     }
 
     /// The settings as the user would write them out in full.
-    pub(crate) fn settings(&mut self) -> Result<Scenario, Error> {
+    pub(super) fn settings(&mut self) -> Result<Scenario, Error> {
         self.clamp_default_size()?;
         let mut scenario: Scenario = self.explicit.clone().try_into().expect("every key was checked");
         scenario.workload.values = self.values();
@@ -50,50 +49,20 @@ impl ScenarioBuilder {
         let protocol = self.protocols.find(&scenario.protocol)?;
         scenario.node = protocol.settings(&scenario.node.explicit)?;
         for group in &mut scenario.groups {
-            group.resolve(&scenario.node, protocol)?;
+            groups::resolve(group, &scenario.node, protocol)?;
         }
 
         // Order matters: the automatic duration depends on the write rate, and stages override it.
-        scenario.resolve_rate(self.get(rate::KEY))?;
-        scenario.resolve_stages()?;
+        write_rate::resolve(&mut scenario, self.get(key::WRITES_PER_SECOND.path))?;
+        stages::resolve(&mut scenario)?;
         if scenario.phases.measure.is_zero() {
             scenario.phases.measure = scenario.auto_window();
         }
-        scenario.resolve_zones()?;
+        zones::resolve(&mut scenario)?;
 
         self.reject_unsupported_keys(&scenario)?;
         self.complete_sizes(&mut scenario)?;
         Ok(scenario)
-    }
-
-    fn apply_dependent_defaults(&self, scenario: &mut Scenario) {
-        let is_unset = |path| self.get(path).is_none();
-        if let Some(shortest) = self.shortest_warm_up.filter(|_| !self.sets_warm_up()) {
-            scenario.phases.warm_up = shortest;
-        }
-
-        if is_unset("clock") && matches!(scenario.run.on, BackendKind::Fleet | BackendKind::Programs) {
-            scenario.run.clock = Clock::Real;
-        }
-        // Real nodes that are compared with virtual time need the same network.
-        let has_virtual_time = scenario.run.clock == Clock::Stepped
-            || self.includes(key::CLOCK, Clock::Stepped)
-            || self.includes(key::ON, BackendKind::Sim);
-        if is_unset("network.latency") && has_virtual_time {
-            scenario.network.latency = SIMULATED_LATENCY;
-        }
-
-        if is_unset(rate::KEY) && !scenario.writes.is_empty() {
-            scenario.workload.writes_per_second = 0.0;
-        }
-        if is_unset("phases.crash_round") {
-            scenario.phases.crash_round = scenario.has_crash_round_by_default();
-        }
-
-        let cluster = &mut scenario.cluster;
-        if is_unset(seeds::KEY) && cluster.boot == Boot::Join {
-            cluster.seeds = Seeds::Count(cluster.seeds.count().min(cluster.nodes - 1));
-        }
     }
 
     /// Rejects node settings and presets that no protocol of the matrix supports.

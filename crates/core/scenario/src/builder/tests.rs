@@ -90,7 +90,7 @@ fn the_list_of_keys_equals_the_keys_of_a_printed_scenario() {
     paths.sort();
     paths.dedup();
 
-    let mut known = Vec::from_iter(keys::keys(&testing::protocols()).into_iter().map(|key| key.path));
+    let mut known = Vec::from_iter(crate::keys(&testing::protocols()).into_iter().map(|key| key.path));
     let is_own_node_key = |key: &String| !key.starts_with("node.") || paths.contains(key);
     known.retain(is_own_node_key);
     // Shorthands such as topologies and named workloads are serialized as the keys they expand to, and zone
@@ -149,7 +149,7 @@ fn a_fault_accepts_only_the_keys_of_its_kind() {
     let errors = testing::errors(cases, |fault| {
         testing::builder().set(&format!("fault=[{{at=\"1s\",nodes=1,{fault}}}]")).expect_err(fault)
     });
-    expect_file!["../snapshots/fault_keys.txt"].assert_eq(&errors);
+    expect_file!["snapshots/fault_keys.txt"].assert_eq(&errors);
 }
 
 #[test]
@@ -242,7 +242,7 @@ fn an_unknown_key_is_reported_with_the_most_similar_one() {
         "fault=[{at=\"1s\",kind=\"crash\",count=3}]",
         "network.delay=1s",
     ];
-    expect_file!["../snapshots/unknown_keys.txt"]
+    expect_file!["snapshots/unknown_keys.txt"]
         .assert_eq(&testing::errors(cases, |setting| rejection([setting])));
 
     let mut builder = testing::builder();
@@ -290,7 +290,7 @@ fn a_wrong_value_is_reported_with_the_allowed_values() {
     ];
 
     let errors = testing::errors(cases, |setting| rejection([setting]));
-    expect_file!["../snapshots/invalid_values.txt"].assert_eq(&errors);
+    expect_file!["snapshots/invalid_values.txt"].assert_eq(&errors);
 
     expect![[r#"
         missing key `fault.at`
@@ -378,7 +378,7 @@ fn contradicting_settings_are_rejected() {
     ];
 
     let errors = testing::errors(cases, |settings| rejection(settings.iter().copied()));
-    expect_file!["../snapshots/conflicts.txt"].assert_eq(&errors);
+    expect_file!["snapshots/conflicts.txt"].assert_eq(&errors);
 }
 
 #[test]

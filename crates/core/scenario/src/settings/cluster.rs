@@ -12,11 +12,12 @@ use smart_default::SmartDefault;
 
 use crate::{
     Seeds,
-    limits::{MAX_KEYS_PER_NODE, MAX_NODES, MAX_WRITE_BYTES},
+    settings::limits::{MAX_KEYS_PER_NODE, MAX_NODES, MAX_WRITE_BYTES},
 };
 
 /// 365.25 days.
 const YEAR: u64 = 8_766 * HOUR;
+
 /// Small enough for every stateful protocol, even after Base64 encoding.
 const MAX_CONSTANT_BYTES: usize = MAX_VALUE_BYTES / 2;
 

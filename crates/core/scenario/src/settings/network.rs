@@ -10,7 +10,11 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use smart_default::SmartDefault;
 
-use crate::{Rate, ZoneLink, table::TextFile};
+use crate::{Rate, ZoneLink};
+
+/// The allowed values of keys that name a file.
+pub(crate) const FILE_EXPECTED: &str =
+    "a path relative to the scenario file, or an inline table as a multi-line string";
 
 /// The maximum is low because packets in flight are stored in memory.
 pub(crate) type Delay = Span<0, MINUTE>;
@@ -61,7 +65,7 @@ pub struct NetworkSettings {
     /// The first row and column name the regions, and the top-left cell gives the unit: `ms` for one-way
     /// latency or `ms round trip`. An optional `nodes` column sets the region sizes. Further tables in the
     /// same file can set `ms jitter`, `% loss` and `mbit/s`.
-    #[schemars(extend("x-expected" = TextFile::EXPECTED))]
+    #[schemars(extend("x-expected" = FILE_EXPECTED))]
     matrix: Option<String>,
     /// Links between zones.
     #[schemars(extend("x-example" = r#"[{zones = ["a", "b"], latency = "40ms"}]"#))]

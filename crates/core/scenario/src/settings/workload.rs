@@ -12,9 +12,10 @@ use smart_default::SmartDefault;
 
 use crate::{
     Values, Writers,
-    limits::MAX_WRITE_BYTES,
-    trace::Trace,
-    workload::{named::NamedWorkload, rate::WriteRate},
+    settings::{
+        built_in::workloads::NamedWorkload, limits::MAX_WRITE_BYTES, syntax::write_rate::WriteRate,
+        trace::Trace,
+    },
 };
 
 /// The maximum cluster-wide write rate.
