@@ -5,7 +5,7 @@
 #   scripts/regenerate-results.sh --list      lists the names, with a description and the time on two cores
 #   scripts/regenerate-results.sh --quick     smoke-tests all of them at a small size, without saving
 #
-# RUMORMILL names the program. Without it the script builds one. Afterward, run scripts/update-docs.py to
+# RUMORMILL names the program. Without it the script builds one. Afterward, run scripts/docs/update-docs.py to
 # regenerate the tables and plots. Simulations give the same values on any machine, but runs in real time need
 # an otherwise idle one.
 set -euo pipefail
@@ -83,7 +83,7 @@ main() {
 }
 
 compare() {
-    local recorder=$PWD/scripts/record-demo.py
+    local recorder=$PWD/scripts/docs/record-demo.py
     (cd "$scratch" && "$recorder" "$RUMORMILL" compare ${quick:+--nodes 10} >recording.svg)
     mv "$scratch/recording.svg" "$images/demo.svg"
     save_from "$scratch"/runs/*-compare summary.json scenario.toml 'histograms/*.hlog'

@@ -2,6 +2,7 @@
 """Checks the layering within crates. crates/apps/rumormill/tests/suite/layers.rs covers that between them.
 
 - No import cycle spans two folders of a crate in ACYCLIC. A folder with all its subfolders is one part.
+- Each folder of crates/core/scenario uses only those before it in SCENARIO_FOLDERS.
 - In crates/protocols/node, only node/ and lib.rs name the type `Node`.
 - Only backends and their list in crates/apps/rumormill/src/backends test for names such as
   `BackendKind::Sim`. Other code asks the `Mode` of its case.
@@ -33,10 +34,14 @@ ACYCLIC = [
     "apps/standalone",
     "backends/fleet",
     "backends/programs",
+    "backends/sim",
+    "core/coordinator",
     "core/report",
+    "core/scenario",
     "core/sweep",
     "protocols/node",
 ]
+SCENARIO_FOLDERS = ["settings", "catalog", "case", "builder"]
 
 
 def main(arguments):
@@ -53,6 +58,7 @@ def main(arguments):
 def check(root):
     """Returns all violations, one line each."""
     errors = [error for crate in ACYCLIC for error in cycles(root / "crates" / crate / "src")]
+    errors += uses_of_later_folders(root / "crates/core/scenario/src", SCENARIO_FOLDERS)
 
     for path in (root / "crates/protocols/node/src").rglob("*.rs"):
         name = module(path.relative_to(root / "crates/protocols/node/src"))
@@ -70,12 +76,25 @@ def check(root):
 
 def cycles(source):
     """The import cycles that span two folders."""
-    files = {module(path.relative_to(source)): path for path in source.rglob("*.rs")}
-    code = {name: without_comments(path.read_text()) for name, path in files.items()}
-    imports = {name: set(targets(name, text, code)) - {name} for name, text in code.items()}
-    for component in strongly_connected(imports):
+    for component in strongly_connected(imports_by_module(source)):
         if len({name[:1] for name in component}) > 1:
             yield "an import cycle spans two folders: " + ", ".join("::".join(name) for name in component)
+
+
+def uses_of_later_folders(source, folders):
+    """The imports that go against the order of the folders."""
+    position = {(folder,): index for index, folder in enumerate(folders)}
+    for name, imports in imports_by_module(source).items():
+        for other in imports:
+            if position.get(other[:1], 0) > position.get(name[:1], len(folders)):
+                yield f"{'::'.join(name)} uses a later folder: {'::'.join(other)}"
+
+
+def imports_by_module(source):
+    """The other modules that each module of a crate uses."""
+    files = {module(path.relative_to(source)): path for path in source.rglob("*.rs")}
+    code = {name: without_comments(path.read_text()) for name, path in files.items()}
+    return {name: set(targets(name, text, code)) - {name} for name, text in code.items()}
 
 
 def module(path):
@@ -172,6 +191,7 @@ def self_test():
         "protocols/node/src/membership/table.rs": "use crate::node::Context;\n",
         "protocols/node/src/quorum/recovery.rs": "fn lead(node: &mut crate::node::Node) {}\n",
         "apps/rumormill/src/terminal/output.rs": "use crate::commands::diff::Diff;\n",
+        "core/scenario/src/settings/cluster.rs": "use crate::Case;\n",
         "core/coordinator/src/runner.rs": "const HERE: BackendKind = BackendKind::Sim;\n",
     }
     for file, addition in additions.items():

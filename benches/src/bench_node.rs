@@ -81,7 +81,7 @@ impl BenchNode {
     }
 
     fn boot(config: Config, warm: Arc<WarmBoot>) -> Self {
-        let start = StartParams { me: NodeId(0), address: contact(0).address, generation: 0, seed: 1 };
+        let start = StartParams::new(NodeId(0), contact(0).address, 0, 1);
         let node = Node::new(&Arc::new(config), &start, Time::ZERO);
         let mut bench_node = Self {
             node,

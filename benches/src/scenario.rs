@@ -1,7 +1,7 @@
 //! Scenario construction for benchmarks.
 
 use rumormill_coordinator::Registry;
-use rumormill_scenario::{Case, RUMORMILL, key};
+use rumormill_scenario::{Case, Phases, RUMORMILL, key};
 
 /// Our own node and the models of other libraries.
 pub fn registry() -> Registry {
@@ -25,5 +25,7 @@ pub fn scenario(preset: &str, settings: &[&str]) -> Case {
     if builder.protocol_names() == [RUMORMILL] {
         builder.default_to(key::SYNC, "delta-tree").expect("the strategy exists");
     }
+    // The work of a benchmark must not change with the estimate of a strategy's warm-up.
+    builder.default_to(key::WARM_UP, Phases::default().warm_up).expect("the default is valid");
     builder.finish().expect("the scenario is valid")
 }

@@ -1,7 +1,8 @@
 //! `diff --across KEY=A,B`: compares two settings within one result.
 
+use itertools::Itertools;
 use rumormill_protocol::Error;
-use rumormill_results::{Labels, format::distinct, last_key_segment};
+use rumormill_results::{Labels, last_key_segment};
 
 use crate::{ComparedPoint, Sides};
 
@@ -108,7 +109,9 @@ fn without_key(point: &ComparedPoint, compared: &str, values: &str) -> ComparedP
 
 /// Returns the variant name if all runs have the same one.
 fn only_variant(points: &[ComparedPoint]) -> Option<String> {
-    let [only] = distinct(points.iter().flat_map(ComparedPoint::variant_names))[..] else { return None };
+    let [only] = points.iter().flat_map(ComparedPoint::variant_names).unique().collect_vec()[..] else {
+        return None;
+    };
     Some(only.to_owned())
 }
 

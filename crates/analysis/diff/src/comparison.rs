@@ -1,7 +1,6 @@
 //! Decides whether the new result is worse than the old one.
 
-use std::collections::BTreeSet;
-
+use itertools::Itertools;
 use rumormill_results::{Metric, Report, Status, Threshold, ThresholdResult};
 use rumormill_scenario::Protocols;
 use serde::Serialize;
@@ -173,5 +172,5 @@ fn node_kinds(points: &[ComparedPoint]) -> String {
     let kinds = runs.map(|run| {
         run.details.strategy.as_ref().map_or(run.labels.protocol.as_str(), |strategy| &strategy.name)
     });
-    Vec::from_iter(kinds.collect::<BTreeSet<_>>()).join(", ")
+    kinds.sorted().dedup().join(", ")
 }

@@ -1,12 +1,13 @@
 //! Compares the sustained rates of two load tests.
 
+use itertools::Itertools;
 use rumormill_report::{
     Layout, Table,
     layout::{Block, Fact, describe_clusters, with_warning_markers},
 };
 use rumormill_results::{
     Check, LimitCause, LoadResult, Metric, Run, Summary, Threshold, ThresholdResult, Unit, Value, Warning,
-    format::{NO_VALUE, distinct, time, write_rate},
+    format::{NO_VALUE, time, write_rate},
     metric::{self, RegressionRule},
     units,
 };
@@ -149,8 +150,8 @@ fn setting_differences(
     settings.vanished_rows =
         old_rows.filter(|row| pairs.iter().all(|(_, pair)| pair.old.name() != *row)).collect();
 
-    let points =
-        tests.map(|summary| distinct(summary.load_tests().iter().map(|test| test.point.to_string())));
+    let points = tests
+        .map(|summary| summary.load_tests().iter().map(|test| test.point.to_string()).unique().collect_vec());
     NamePairs::new(&points, "sweep point", &mut settings.experiment_settings);
 
     for (name, pair) in pairs {
@@ -163,7 +164,7 @@ fn setting_differences(
 
         let thresholds = pair.map(|test| match test.step_thresholds.is_empty() {
             true => "the default".to_owned(),
-            false => Vec::from_iter(test.step_thresholds.clone()).join(" and "),
+            false => test.step_thresholds.iter().join(" and "),
         });
         settings.experiment_settings.extend(thresholds.difference("the step threshold"));
 
@@ -331,7 +332,7 @@ fn layout(
             .map(|state| time(state.rewrite_seconds))
             .difference("the time between rewrites of a key")
     });
-    conditions.extend(distinct(limits.chain(rewrites)).iter().map(|line| Fact::new("differs", line)));
+    conditions.extend(limits.chain(rewrites).unique().map(|line| Fact::new("differs", line)));
 
     let warnings = warnings(tests);
     let mut table = Table::new("sustained writes/s", ["finding", "change", "old", "new", "highest passing"]);

@@ -5,10 +5,9 @@
 //! it is zero in every old run and positive in every new one. The metric table gives some
 //! metrics a stricter [`RegressionRule`].
 
+use itertools::Itertools;
 use rumormill_results::{
-    Better, Metric, MetricGroup, Run, Threshold, Unit, Value,
-    format::distinct,
-    main_message_types,
+    Better, Metric, MetricGroup, Run, Threshold, Unit, Value, main_message_types,
     metric::{self, RegressionRule},
 };
 
@@ -92,7 +91,7 @@ fn listed_metrics(evaluated: &[Metric], criteria: &Criteria, runs: &[&Run]) -> V
 
     // Tails come from merged histograms rather than from a mean.
     others.retain(|metric| metric.tail_quantile().is_none());
-    distinct(evaluated.iter().copied().chain(others))
+    evaluated.iter().copied().chain(others).unique().collect_vec()
 }
 
 impl Diff {

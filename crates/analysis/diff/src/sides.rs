@@ -1,6 +1,7 @@
 //! The two sides of a comparison, and their runs.
 
-use rumormill_results::{Parameter, Point, Run, format::distinct};
+use itertools::Itertools;
+use rumormill_results::{Parameter, Point, Run};
 use rumormill_scenario::Matrix;
 
 /// The runs at one sweep point, or all runs of a result without a sweep.
@@ -46,7 +47,7 @@ impl ComparedPoint {
 
     /// The names of the variants.
     pub fn variant_names(&self) -> impl Iterator<Item = &str> {
-        distinct(self.runs.iter().map(|run| run.labels.variant.as_str())).into_iter()
+        self.runs.iter().map(|run| run.labels.variant.as_str()).unique()
     }
 
     /// The runs of a variant, ordered by seed.

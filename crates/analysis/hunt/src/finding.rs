@@ -151,8 +151,6 @@ impl Counterexample {
         let mut builder = self.case.builder(runner.base, &runner.subject)?;
         let first = builder.clone().finish()?;
         builder.assign(key::SEED, first.seed_of_repetition(id.repetition()))?;
-        // Without this key, `run` could choose a longer warm-up.
-        builder.assign(key::WARM_UP, first.phases.warm_up)?;
 
         Ok(Finding {
             invariant: runner.invariants[self.invariant].clone(),

@@ -12,7 +12,7 @@ use rumormill_coordinator::{Interrupted, Registry};
 use rumormill_protocol::{Error, RuntimeFailureKind, SubjectKind};
 use rumormill_results::{Run, metric};
 use rumormill_scenario::{
-    BackendKind, Case, FaultKind, Fidelity, MeasuredNodes, ScenarioBuilder, Values, key,
+    BackendKind, Case, FaultKind, Fidelity, MeasuredNodes, Phases, ScenarioBuilder, Values, key,
 };
 use rumormill_sim::simulate_each;
 use tracing::info;
@@ -198,6 +198,8 @@ impl Hunt<'_> {
         builder.default_to(key::VALUES, Values::Random)?;
         builder.default_to(key::AGE, Duration::from_secs(3_600))?;
         builder.default_to(key::CRASH_ROUND, false)?;
+        // No invariant depends on steady traffic, so waiting for it would only slow the search down.
+        builder.default_to(key::WARM_UP, Phases::default().warm_up)?;
         Ok(builder)
     }
 

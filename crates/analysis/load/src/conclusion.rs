@@ -2,10 +2,10 @@
 
 use std::ops::Add;
 
+use itertools::Itertools;
 use rumormill_results::{
     Bottleneck, Check, LimitCause, LoadResult, LoadStep, Metric, MetricGroup, Status, StepPurpose, Summary,
-    SummaryKind, Threshold, ThresholdResult, Verdict, VerdictStatus, code, format::distinct, merge_warnings,
-    metric,
+    SummaryKind, Threshold, ThresholdResult, Verdict, VerdictStatus, code, merge_warnings, metric,
 };
 
 use crate::variant_test::VariantTest;
@@ -119,7 +119,7 @@ fn outcome(
         row: reported.last().copied(),
         errors: errors.collect(),
         writes: total(metric::WRITES).unwrap_or(0.0) as u64,
-        warnings: distinct(verdict.warnings.iter().map(|warning| warning.code.clone())),
+        warnings: verdict.warnings.iter().map(|warning| warning.code.clone()).unique().collect_vec(),
         step_thresholds: test.step_thresholds.iter().map(Threshold::to_string).collect(),
         changed_settings: test.changed_settings.clone(),
     }

@@ -2,10 +2,10 @@
 
 use std::fmt;
 
+use itertools::Itertools;
 use rumormill_protocol::SubjectKind;
 use rumormill_results::{
-    FleetResult, LoadStep, Metric, Run, StepPurpose, Threshold, Unit, Value,
-    format::{distinct, writes_per_second},
+    FleetResult, LoadStep, Metric, Run, StepPurpose, Threshold, Unit, Value, format::writes_per_second,
     metric, units,
 };
 
@@ -125,7 +125,7 @@ pub(crate) fn failures(
 
     let mut failures = Vec::new();
     if !result.verdict.status.is_valid() {
-        let codes = distinct(result.verdict.reasons().map(|reason| reason.code.clone()));
+        let codes = result.verdict.reasons().map(|reason| reason.code.clone()).unique().collect_vec();
         failures.push(StepFailure::Invalid { codes });
     }
     for threshold in thresholds {

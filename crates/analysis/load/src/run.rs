@@ -4,10 +4,11 @@ use rumormill_coordinator::{Registry, Variant};
 use rumormill_protocol::{Error, ErrorKind};
 use rumormill_results::{
     Invocation, LoadStep, Report, Run, Statistic, StepPurpose, Summary, SummaryBuilder, Unit,
+    format::pluralize,
     format::{write_rate, writes_per_second},
     metric,
 };
-use rumormill_sweep::{Destination, Draft, Outcome, SweepProgress, counted};
+use rumormill_sweep::{Destination, Draft, Outcome, SweepProgress};
 
 use crate::{
     LoadTest,
@@ -43,7 +44,7 @@ pub fn measure_and_save(
     };
 
     let count = session.tests.len();
-    session.progress.notify(&format!("{name}: {}", counted(count, "load test")));
+    session.progress.notify(&format!("{name}: {}", pluralize(count as u64, "load test", "load tests")));
     session.progress.update_summary(&session.summary());
     for index in 0..count {
         while session.tests[index].light_load.next.is_some() && session.advance(index) {}

@@ -8,7 +8,8 @@
 //! a lucky pass, and failures just below it are too rare for a few steps to catch. In virtual time, the
 //! search therefore first finds a rate that passes with several seeds, and applies the margin to that.
 
-use rumormill_results::{LoadStep, format::distinct};
+use itertools::Itertools;
+use rumormill_results::LoadStep;
 
 /// Bisection stops once the lowest failing rate is within this factor of the highest passing one.
 const PRECISION: f64 = 1.1;
@@ -58,7 +59,7 @@ pub(crate) struct NextStep {
 }
 
 /// The duration of a step depends on its purpose.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum StepLength {
     /// Ramps up the rate until the first failure.
     Short,
@@ -260,7 +261,7 @@ impl RateSearch {
         }
 
         let failures = nearby.flat_map(|rate| self.at(rate)).filter(|tried| !tried.has_passed);
-        distinct(failures.map(|tried| (tried.step.length, tried.step.repetition))).len() > 1
+        failures.map(|tried| (tried.step.length, tried.step.repetition)).unique().count() > 1
     }
 
     /// Backs off to `fraction` of the failed rate. Returns `None` once the search has reached its floor, or a tenth

@@ -6,11 +6,12 @@ use std::{
 };
 
 use clap::Args;
+use itertools::Itertools;
 use rumormill_coordinator::{Registry, Variant, comparison};
 use rumormill_library::LIBRARY;
 use rumormill_node::SyncStrategy;
 use rumormill_protocol::{Error, SubjectKind};
-use rumormill_results::{Metric, Point, Threshold, check_selector, format::distinct, metric, text::list};
+use rumormill_results::{Metric, Point, Threshold, check_selector, metric, text::list};
 use rumormill_scenario::{Boot, Case, Clock, Matrix, ScenarioBuilder, Values, is_used, key};
 
 use crate::{
@@ -116,14 +117,8 @@ impl CaseOptions {
         name_external_code(&mut variants)?;
 
         backends::reject_unused_options(&variants, &self.options.backend, &self.fleet)?;
-        comparison::check(&variants)?;
-
-        let mut unused: Vec<_> = variants.iter().map(|variant| variant.unused_settings(registry)).collect();
+        let unused = comparison::validate(&mut variants, defaulted_keys, registry)?;
         reject(&variants, &unused, registry)?;
-        for keys in &mut unused {
-            keys.retain(|key| !defaulted_keys.contains(&key.as_str()));
-        }
-        comparison::add_unused_warnings(&mut variants, &unused);
 
         // A dry run shows what it needs even if this machine can't provide it.
         if !self.options.dry_run {
@@ -225,7 +220,9 @@ fn library_name(command: &str) -> String {
 
 /// `unused` has the unused settings of each variant.
 fn reject(variants: &[Variant], unused: &[Vec<String>], registry: &Registry) -> Result<(), Error> {
-    for key in distinct(variants.iter().flat_map(|variant| variant.point.pairs().map(|(key, _)| key))) {
+    for key in
+        variants.iter().flat_map(|variant| variant.point.pairs().map(|(key, _)| key)).unique().collect_vec()
+    {
         let cases = variants.iter().zip(unused).filter(|(variant, _)| !variant.point.value(key).is_empty());
         let (ignoring, others): (Vec<_>, Vec<_>) = cases.partition(|(variant, unused)| {
             unused.iter().any(|other| other == key) || !is_used(&variant.case, key)
@@ -236,7 +233,8 @@ fn reject(variants: &[Variant], unused: &[Vec<String>], registry: &Registry) -> 
         if let Some((example, _)) = ignoring.first()
             && values.len() <= 1
         {
-            let names = list(&distinct(ignoring.iter().map(|(variant, _)| variant.name.clone())));
+            let names =
+                list(&ignoring.iter().map(|(variant, _)| variant.name.clone()).unique().collect_vec());
             let problem =
                 format!("cannot sweep `{key}`, because it has no effect on {names} in this scenario");
             return Err(Error::input(problem).hint(hint(key, example, registry)));

@@ -18,6 +18,7 @@ mod suggestions;
 use std::ffi::OsString;
 
 use clap::{ArgAction, Args, CommandFactory, FromArgMatches, Parser, Subcommand, error::ErrorKind};
+use itertools::Itertools;
 use rumormill_coordinator::Registry;
 use rumormill_library::Purpose;
 use rumormill_protocol::Error;
@@ -157,10 +158,10 @@ pub(crate) enum CliCommand {
 
 fn long_help(examples: &str, details: &str) -> String {
     // clap keeps line breaks, which would leave prose ragged in a narrow terminal. Indented lists need theirs.
-    let paragraphs = details
+    let mut paragraphs = details
         .split("\n\n")
         .map(|text| if text.contains("\n ") { text.to_owned() } else { text.replace('\n', " ") });
-    format!("{examples}\n\n{}", Vec::from_iter(paragraphs).join("\n\n"))
+    format!("{examples}\n\n{}", paragraphs.join("\n\n"))
 }
 
 /// Hides a shared option that a command doesn't support. It is still parsed, so that the command can reject

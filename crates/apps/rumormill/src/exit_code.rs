@@ -21,7 +21,7 @@ pub(crate) const fn for_error(failure: &Error) -> u8 {
     match failure.kind {
         ErrorKind::Input => BAD_INPUT,
         ErrorKind::Interrupted => NOT_VALID,
-        ErrorKind::Failed | ErrorKind::Library(_) => FAILED,
+        _ => FAILED,
     }
 }
 

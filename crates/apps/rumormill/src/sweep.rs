@@ -5,9 +5,11 @@ use std::path::Path;
 use rumormill_coordinator::{Progress, Registry, Variant, comparison};
 use rumormill_protocol::Error;
 use rumormill_report::{Detail, HTML, Layout, export, html};
-use rumormill_results::{MetricGroup, RatioVariants, Summary, SummaryKind, Threshold, code};
-use rumormill_scenario::{Case, Phases, ScenarioBuilder};
-use rumormill_sweep::{Destination, Outcome, Plan, counted};
+use rumormill_results::{
+    MetricGroup, RatioVariants, Summary, SummaryKind, Threshold, code, format::pluralize,
+};
+use rumormill_scenario::{Case, ScenarioBuilder};
+use rumormill_sweep::{Destination, Outcome, Plan};
 
 use crate::{
     backends::{self, programs},
@@ -23,15 +25,10 @@ use crate::{
 const REFERENCE: RatioVariants = RatioVariants { baseline: "delta", headline: ["full", "delta"] };
 
 /// Runs all cases of a scenario, and returns the exit code. All input is validated before any side effects.
-pub(crate) fn run(
-    mut builder: ScenarioBuilder,
-    mut args: CaseOptions,
-    registry: &Registry,
-) -> Result<u8, Error> {
+pub(crate) fn run(builder: ScenarioBuilder, mut args: CaseOptions, registry: &Registry) -> Result<u8, Error> {
     let options = &mut args.options;
     let is_backend_open = options.backend.processes.is_none()
         && ["on", "clock"].iter().all(|key| builder.values_of(key).is_empty());
-    builder.adapt_warm_up(Phases::default().warm_up);
     let matrix = builder
         .into_matrix(|case| if is_backend_open { backends::simulate_if_large(case) } else { Ok(()) })?;
     let is_simulated_by_default =
@@ -73,7 +70,7 @@ fn measure_and_print(
         if let Some(out) = options.output.out.as_deref().filter(|out| out.exists()) {
             plan.claim(Some(out), options.existing_policy())?;
         }
-        let dry_run = DryRun { variants, runs: counted(plan.run_count(), "run") };
+        let dry_run = DryRun { variants, runs: pluralize(plan.run_count() as u64, "run", "runs") };
         return dry_run.print(fleet, registry);
     }
 

@@ -268,8 +268,6 @@ pub(crate) fn write_error(rejection: RejectReason) -> WriteError {
         RejectReason::Absent => WriteError::NotFound,
         RejectReason::TooManyKeys => WriteError::TooManyKeys,
         RejectReason::TooManyWaiting => WriteError::NotReady,
-        RejectReason::Unsupported | RejectReason::CommandFailed => {
-            unreachable!("only other protocols reject writes as {rejection:?}")
-        }
+        _ => unreachable!("only other protocols reject writes as {rejection:?}"),
     }
 }

@@ -12,6 +12,7 @@ use std::{
     sync::Arc,
 };
 
+use itertools::Itertools;
 use rumormill_coordinator::MAX_OUTAGE;
 use rumormill_protocol::Error;
 use rustix::io::Errno;
@@ -195,7 +196,7 @@ impl Display for AgentCommand {
 
 /// Creates a command line for a shell.
 fn line<'a>(words: impl IntoIterator<Item = &'a str>) -> String {
-    words.into_iter().map(rumormill_results::text::shell_word).collect::<Vec<_>>().join(" ")
+    words.into_iter().map(rumormill_results::text::shell_word).join(" ")
 }
 
 #[cfg(test)]

@@ -15,8 +15,8 @@ use std::{
     thread,
 };
 
+use itertools::Itertools;
 use rumormill_protocol::Error;
-use rumormill_results::format::distinct;
 
 mod agent;
 mod backend;
@@ -58,7 +58,7 @@ fn random_number() -> u64 {
 fn join_errors(errors: impl IntoIterator<Item = Error>) -> Error {
     let (messages, hints): (Vec<_>, Vec<_>) =
         errors.into_iter().map(|error| (error.message, error.hints)).unzip();
-    Error::failed(messages.join("; ")).with_hints(distinct(hints.concat()))
+    Error::failed(messages.join("; ")).with_hints(hints.concat().into_iter().unique().collect_vec())
 }
 
 /// Ignores poisoning, which only means that a thread panicked. The data stays valid.

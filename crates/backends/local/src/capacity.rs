@@ -7,6 +7,7 @@ use rumormill_coordinator::{
 };
 use rumormill_protocol::{Error, Footprint, IpVersion};
 use rumormill_recorder::{BUSY_SATURATED_FRACTION, BUSY_WARNING_FRACTION};
+use rumormill_results::format::pluralize;
 use rumormill_results::units;
 use rumormill_scenario::Case;
 
@@ -132,10 +133,10 @@ fn check_addresses(case: &Case, machine: &Resources) -> Result<(), Error> {
     let ports = machine.ports.map(|ports| ports * u64::from(addresses));
     let Some(ports) = ports.filter(|&ports| ports < case.total_nodes() as u64) else { return Ok(()) };
     Err(Error::input(format!(
-        "{}, which needs one UDP port per node, but there are only {} on {addresses} address{}",
+        "{}, which needs one UDP port per node, but there are only {} on {}",
         describe_size(case),
         units::count(ports),
-        if addresses == 1 { "" } else { "es" }
+        pluralize(addresses.into(), "address", "addresses")
     ))
     .hint(
         "widen the port range with `sudo sysctl -w net.ipv4.ip_local_port_range=\"1024 65535\"`, \

@@ -381,7 +381,7 @@ impl ProgramCluster {
             Command::Put { request_id, key, value } => {
                 return node.write(&self.context, request_id, key, &value);
             }
-            Command::Propose { .. } | Command::Delete { .. } => return Ok(()),
+            _ => return Ok(()),
         };
 
         node.peers = contacts.iter().map(|contact| contact.id).filter(|peer| *peer != id).collect();

@@ -16,6 +16,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use itertools::Itertools;
 use rumormill_coordinator::INITIAL_WRITE;
 use rumormill_protocol::{Dot, Event, Key, NodeId, RejectReason, Time};
 use tracing::debug;
@@ -363,7 +364,7 @@ impl Placeholders {
             directory: context.work_dir.path().join(&name).display().to_string(),
             name,
             ip,
-            ips: context.hosts.iter().map(|host| host.address.to_string()).collect::<Vec<_>>().join(" "),
+            ips: context.hosts.iter().map(|host| host.address.to_string()).join(" "),
             seed: peers.first().map(|seed| context.contact(*seed)),
             index: node.0.to_string(),
             nodes: context.hosts.len().to_string(),

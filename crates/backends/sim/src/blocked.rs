@@ -5,7 +5,7 @@ use std::{collections::VecDeque, time::Duration};
 use rumormill_protocol::Time;
 use smart_default::SmartDefault;
 
-use crate::simulated::{Incoming, SentPacket};
+use crate::packet::{Incoming, SentPacket};
 
 /// Maximum number of packets queued for a paused or blocked node. The rest are dropped. Real socket
 /// buffers are smaller.

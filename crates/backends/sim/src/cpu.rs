@@ -5,7 +5,7 @@ use std::{collections::VecDeque, time::Duration};
 use rumormill_net::TrafficCounters;
 use rumormill_protocol::Time;
 
-use crate::simulated::Incoming;
+use crate::packet::Incoming;
 
 /// Maximum queueing delay before packets are dropped, the same as for link queues.
 const MAX_QUEUE: Duration = Duration::from_secs(1);
@@ -117,7 +117,7 @@ mod tests {
     use rumormill_protocol::NodeId;
 
     use super::*;
-    use crate::simulated::TrafficVolume;
+    use crate::packet::TrafficVolume;
 
     fn at_ms(ms: u64) -> Time {
         Time::ZERO + Duration::from_millis(ms)

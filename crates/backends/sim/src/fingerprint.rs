@@ -34,6 +34,7 @@ impl EventHasher {
                 let other = rumormill_protocol::mix(u64::from(second.writer.0)) ^ second.counter;
                 (12, first.writer, rumormill_protocol::mix(other) ^ first.counter)
             }
+            _ => unreachable!("{event:?} needs a number of its own"),
         };
 
         self.add([kind, at.nanos(), pair(node.0, subject.0), counter]);

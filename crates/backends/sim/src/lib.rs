@@ -39,6 +39,7 @@ mod fingerprint;
 mod fragments;
 mod message;
 mod node;
+mod packet;
 mod quic;
 mod shard;
 mod simulate;

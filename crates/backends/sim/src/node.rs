@@ -11,7 +11,8 @@ use rumormill_protocol::{Event, NodeId, RandomStream, Time, derive_seed};
 use crate::{
     blocked::{BlockedQueues, MAX_HELD_PACKETS},
     cpu::Cpu,
-    simulated::{Incoming, Outbox, SendBuffers, SentPacket, SimTransport, TrafficVolume},
+    packet::{Incoming, SentPacket, TrafficVolume},
+    simulated::{Outbox, SendBuffers, SimTransport},
     tcp,
 };
 

@@ -8,7 +8,8 @@ use rumormill_protocol::{ExternalRuntime, NodeId, Time};
 use crate::{
     fingerprint::EventHasher,
     node::{Arrival, ElidedCpuWork, SimNode},
-    simulated::{Incoming, SendBuffers, SentPacket, SimTransport, TrafficVolume},
+    packet::{Incoming, SentPacket, TrafficVolume},
+    simulated::{SendBuffers, SimTransport},
     wheel::{EventKind, QueuedEvent, Wheel},
 };
 

@@ -18,14 +18,12 @@ use crate::Sim;
 pub fn build_variant(case: Case, registry: &Registry) -> Result<Variant, Error> {
     let factory = registry.named(&case.protocol)?;
     let mut variant = Variant::new(case, Some(factory), Arc::new(Sim::default()));
-
-    comparison::check(slice::from_ref(&variant))?;
-    let unused = variant.unused_settings(registry);
-    comparison::add_unused_warnings(slice::from_mut(&mut variant), &[unused]);
+    comparison::validate(slice::from_mut(&mut variant), &[], registry)?;
     Ok(variant)
 }
 
-/// Simulates a preset with overrides such as `cluster.nodes=100`. Mainly useful in tests.
+/// Simulates a preset with overrides such as `cluster.nodes=100`, like the first repetition of
+/// `rumormill run --on sim --preset NAME --set KEY=VALUE`.
 ///
 /// # Errors
 /// Fails if the preset or a setting is invalid, or if the protocol rejects the scenario.

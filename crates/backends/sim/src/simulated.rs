@@ -11,6 +11,7 @@ use crate::{
     cpu::Cpu,
     elided::{ElidedCounters, ElidedPackets},
     message::CompressionSampler,
+    packet::{SentPacket, TrafficVolume, UndeliveredFlight},
 };
 
 /// A [`NodeGeneration`] on the simulated network. Each kind of node defines its own type of packet.
@@ -88,62 +89,12 @@ pub(crate) trait SimTransport: NodeGeneration<Template: Sync + Send> + Send {
     fn transmit(&mut self, now: Time, outbox: &mut Outbox<'_, Self::Packet>);
 }
 
-/// The size of a group of packets that are sent together.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct FlightSize {
-    pub(crate) packets: usize,
-    /// The total for all packets.
-    pub(crate) bytes: usize,
-}
-
-impl FlightSize {
-    pub(crate) const fn one_packet(bytes: usize) -> Self {
-        Self { packets: 1, bytes }
-    }
-}
-
-/// An amount of traffic. Like [`FlightSize`], but uses `u32` to save memory, because every queued event
-/// stores one.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct TrafficVolume {
-    pub(crate) packets: u32,
-    /// The total UDP payload.
-    pub(crate) bytes: u32,
-}
-
-impl TrafficVolume {
-    /// The volume of simulator-internal events, such as loss notifications.
-    pub(crate) const NONE: Self = Self { packets: 0, bytes: 0 };
-
-    pub(crate) const fn new(packets: usize, bytes: usize) -> Self {
-        Self { packets: packets as u32, bytes: bytes as u32 }
-    }
-}
-
 /// Output buffers, reused by all nodes in a shard.
 #[derive(SmartDefault)]
 pub(crate) struct SendBuffers<P> {
     pub(crate) sent: Vec<SentPacket<P>>,
     /// Scratch space for building a packet.
     scratch: Vec<u8>,
-}
-
-/// A packet that has arrived.
-pub(crate) struct Incoming<P> {
-    pub(crate) from: NodeId,
-    pub(crate) volume: TrafficVolume,
-    pub(crate) packet: P,
-}
-
-/// A packet in flight.
-pub(crate) struct SentPacket<P> {
-    pub(crate) to: NodeId,
-    pub(crate) arrival: Time,
-    /// Number of network packets, or 0 for a duplicate injected by the network.
-    pub(crate) packets: usize,
-    /// UDP payload bytes.
-    pub(crate) bytes: usize,
-    pub(crate) packet: P,
 }
 
 /// Sends a node's packets, computing their arrival times from the CPU model and network conditions.
@@ -296,15 +247,4 @@ impl<'a, P> Outbox<'a, P> {
             None => self.buffers.sent.push(sent),
         }
     }
-}
-
-/// A flight that lost packets.
-#[derive(Debug)]
-pub(crate) struct UndeliveredFlight<P> {
-    /// Number of lost packets.
-    pub(crate) lost: usize,
-    /// How many of the `lost` packets were dropped by a full queue at the sender.
-    pub(crate) uplink_drops: usize,
-    /// The flight, returned for retransmission.
-    pub(crate) flight: P,
 }

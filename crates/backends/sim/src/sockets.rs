@@ -18,7 +18,8 @@ use crate::{
     connection_id::ConnectionId,
     elided::{ElidedCounters, ElidedPackets},
     fragments::{Fragments, fragments, full_fragment_bytes},
-    simulated::{FlightSize, Outbox, SimTransport, TrafficVolume, UndeliveredFlight},
+    packet::{FlightSize, TrafficVolume, UndeliveredFlight},
+    simulated::{Outbox, SimTransport},
     tcp::{self, TcpTimeouts},
 };
 

@@ -8,7 +8,7 @@ use std::{
 use rumormill_protocol::{NodeId, Time};
 use smart_default::SmartDefault;
 
-use crate::simulated::TrafficVolume;
+use crate::packet::TrafficVolume;
 
 /// Each bucket spans 2¹⁹ ns (0.5 ms), which keeps buckets small enough to stay in the CPU cache.
 const BUCKET_BITS: u32 = 19;

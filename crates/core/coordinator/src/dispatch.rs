@@ -11,10 +11,7 @@ use rumormill_recorder::Recorder;
 use rumormill_scenario::{Case, FaultKind, PlannedFault};
 
 use crate::{
-    Action,
-    faults::FaultInjector,
-    progress::Ticker,
-    schedule::{Schedule, ScheduledStep},
+    Action, faults::FaultInjector, progress::Ticker, schedule::Schedule, step::ScheduledStep,
     workload::WrittenValues,
 };
 

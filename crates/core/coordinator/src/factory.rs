@@ -36,8 +36,9 @@ impl NodeFactory {
 
     /// Returns a node constructor for one cluster, with any per-group settings applied.
     pub fn nodes(&self, case: &Case) -> MakeNode {
-        let dictionary = dictionary::train(case).unwrap_or_default();
-        let cluster = ClusterShape { dictionary, ..shape(case) };
+        let mut cluster = shape(case);
+        cluster.dictionary = dictionary::train(case).unwrap_or_default();
+
         let groups = case.groups().map(|(members, own)| (members, own.setup(cluster.clone()))).collect();
         self.spec.nodes(&Configs::new(case.node.setup(cluster), groups))
     }
@@ -73,19 +74,19 @@ fn setup(case: &Case) -> NodeSetup {
 fn shape(case: &Case) -> ClusterShape {
     let cluster = &case.cluster;
     let data = case.stored_data();
-    ClusterShape {
-        nodes: cluster.nodes,
-        total_nodes: case.total_nodes(),
-        zones: if case.zones.is_empty() { Vec::new() } else { case.zone_of_nodes() },
-        seed_nodes: case.plan().seeds.clone(),
-        boots_by_joining: cluster.boot == Boot::Join,
-        keys_per_node: data.keys as f64 / case.total_nodes() as f64,
-        state_bytes_per_node: data.bytes as f64 / case.total_nodes() as f64,
-        writes_per_second: case.peak_writes_per_second(),
-        has_proposals: case.workload.proposals_per_second > 0.0,
-        is_simulated: case.mode().is_simulated(),
-        allows_bundles: case.allows_bundles(),
-        dictionary: Vec::new(),
-        backend: case.mode().backend().to_string(),
-    }
+
+    let mut shape = ClusterShape::default();
+    shape.nodes = cluster.nodes;
+    shape.total_nodes = case.total_nodes();
+    shape.zones = if case.zones.is_empty() { Vec::new() } else { case.zone_of_nodes() };
+    shape.seed_nodes = case.plan().seeds.clone();
+    shape.boots_by_joining = cluster.boot == Boot::Join;
+    shape.keys_per_node = data.keys as f64 / case.total_nodes() as f64;
+    shape.state_bytes_per_node = data.bytes as f64 / case.total_nodes() as f64;
+    shape.writes_per_second = case.peak_writes_per_second();
+    shape.has_proposals = case.workload.proposals_per_second > 0.0;
+    shape.is_simulated = case.mode().is_simulated();
+    shape.allows_bundles = case.allows_bundles();
+    shape.backend = case.mode().backend().to_string();
+    shape
 }

@@ -7,15 +7,11 @@
 //!
 //! This crate prints nothing. Implement [`Progress`] to receive status updates.
 
-mod backend;
 mod boot;
 mod cluster;
-pub mod comparison;
 mod dispatch;
-
 mod factory;
 mod faults;
-mod live_run;
 mod log;
 mod machine;
 mod memory_estimate;
@@ -29,18 +25,16 @@ mod runner;
 mod schedule;
 mod stable_cluster;
 mod steady;
+mod step;
 mod stop;
 #[cfg(test)]
 mod testing;
 mod variant;
 mod workload;
 
-pub use backend::{Backend, ResourceNeeds};
 pub use boot::warm_boot;
 pub use cluster::{Cluster, Interrupted, TransportSetup, contacts};
-
 pub use factory::{NodeFactory, describe_size};
-pub use live_run::LiveRun;
 pub use log::{host_name, is_host_name, is_log, log_name, stem};
 pub use machine::{
     ContentionDetector, Lock, MemoryWatch, ProcessMeter, Resources, SPARE_DESCRIPTORS, StallMonitor,
@@ -52,12 +46,17 @@ pub use network::network;
 pub use pool::pool;
 pub use progress::{
     IN_PROGRESS_LOGS_DIR, LiveStatus, LiveWrites, LoadLevel, MachineLoad, NoProgress, Progress,
+    live_run::LiveRun,
 };
 pub use registry::{Registry, SpecialNodes};
 pub use remote::{MAX_OUTAGE, MeasurementSchedule, PacketCounts, RemoteCluster, SocketCounts};
 pub use runner::BootedCluster;
 pub use stable_cluster::Settling;
-pub use variant::Variant;
+pub use variant::{
+    Variant,
+    backend::{Backend, ResourceNeeds},
+    comparison,
+};
 
 pub use rumormill_net::{
     Action, ClockRate, Impairment, Inspection, NodeProgress, NodeSnapshot, StateQuery, StateReport,

@@ -1,5 +1,7 @@
 //! Live progress reporting and interruption.
 
+pub(crate) mod live_run;
+
 use std::{
     path::Path,
     sync::{Arc, Mutex, Weak},

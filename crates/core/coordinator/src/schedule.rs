@@ -1,14 +1,14 @@
 //! Merges a scenario's workload, churn and faults into one timeline.
 
-use std::{
-    collections::{BTreeMap, VecDeque},
-    time::Duration,
-};
+use std::collections::{BTreeMap, VecDeque};
 
-use rumormill_protocol::{Key, NodeId, Time, Value};
+use rumormill_protocol::Time;
 use rumormill_scenario::{Case, FaultKind, FaultPlan, PlannedFault};
 
-use crate::workload::{self, StepGenerator, Writers, WrittenValues};
+use crate::{
+    step::ScheduledStep,
+    workload::{self, StepGenerator, Writers, WrittenValues},
+};
 
 /// A scenario's steps in time order. They depend only on the scenario, so every variant gets the same ones.
 ///
@@ -20,30 +20,6 @@ pub(crate) struct Schedule {
     events: VecDeque<(Time, ScheduledStep)>,
     generators: Vec<Box<dyn StepGenerator>>,
     writers: Writers,
-}
-
-#[derive(Clone, Debug, PartialEq)]
-pub(crate) enum ScheduledStep {
-    Write {
-        writer: NodeId,
-        key: Key,
-        /// `None` deletes the key.
-        value: Option<Value>,
-    },
-    /// Each of these nodes proposes a value for a slot.
-    Propose { slot: u64, values: Vec<(NodeId, Value)> },
-    /// The fault with this index in the plan begins.
-    Begin(usize),
-    /// A fault ends.
-    End(usize),
-    /// A period of a recurring fault begins. Holds the fault's index and an index into its nodes.
-    BeginPeriod(usize, usize),
-    /// A period of a recurring fault ends. The offset has the same origin as `PlannedFault::at`.
-    EndPeriod(usize, usize, Duration),
-    /// A new node joins. The offset has the same origin as `PlannedFault::at`.
-    Join(NodeId, Duration),
-    /// A node leaves.
-    Leave(NodeId),
 }
 
 impl Schedule {
@@ -131,6 +107,10 @@ fn periods(fault: &PlannedFault, number: usize, faults_from: Time) -> Vec<(Time,
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
+    use rumormill_protocol::NodeId;
+
     use super::*;
     use std::collections::BTreeSet;
 

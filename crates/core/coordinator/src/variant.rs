@@ -1,5 +1,8 @@
 //! A case that is ready to run.
 
+pub(crate) mod backend;
+pub mod comparison;
+
 use std::{slice, sync::Arc, time::Duration};
 
 use humantime::format_duration;
@@ -10,7 +13,7 @@ use rumormill_results::{
 use rumormill_scenario::{Case, Mode, Phases, changed_settings, unused_keys};
 
 use crate::{
-    Backend, BootedCluster, Cluster, NodeFactory, Progress, Registry, ResourceNeeds, Settling, comparison,
+    Backend, BootedCluster, Cluster, NodeFactory, Progress, Registry, ResourceNeeds, Settling,
     machine::environment, preload, workload::dictionary,
 };
 

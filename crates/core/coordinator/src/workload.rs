@@ -29,7 +29,7 @@ pub(crate) use self::{
     values::WrittenValues,
     writers::Writers,
 };
-use crate::schedule::ScheduledStep;
+use crate::step::ScheduledStep;
 
 /// An open-loop source of workload steps, whose timing doesn't depend on how the cluster responds.
 pub(crate) trait StepGenerator {

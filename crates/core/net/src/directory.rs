@@ -36,7 +36,7 @@ impl PeerAddresses {
                     self.set_address(seed.id, seed.address);
                 }
             }
-            Command::Leave | Command::Put { .. } | Command::Delete { .. } | Command::Propose { .. } => {}
+            _ => {}
         }
     }
 

@@ -79,12 +79,12 @@ impl Generation {
     /// Returns the protocol's startup parameters. `address_book` holds the initial addresses, indexed by node
     /// ID.
     pub fn start(self, run_seed: u64, address_book: &[SocketAddr]) -> StartParams {
-        StartParams {
-            me: self.node,
-            address: address_after_changes(address_book[self.node.index()], self.address_changes),
-            generation: self.number,
-            seed: self.seed(run_seed, RandomStream::Protocol),
-        }
+        StartParams::new(
+            self.node,
+            address_after_changes(address_book[self.node.index()], self.address_changes),
+            self.number,
+            self.seed(run_seed, RandomStream::Protocol),
+        )
     }
 }
 

@@ -35,6 +35,7 @@ pub fn is_multi_writer(key: &str) -> bool {
 
 /// A command to a node.
 #[derive(Clone, Debug, Serialize, Deserialize)]
+#[non_exhaustive]
 pub enum Command {
     /// Start with empty state and join the cluster through a seed node.
     Join {

@@ -22,6 +22,7 @@ pub struct Error {
 
 /// The kinds of [`Error`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
 pub enum ErrorKind {
     /// The input is invalid. Nothing was started or written.
     Input,

@@ -17,6 +17,7 @@ pub struct Dot {
 ///
 /// The backend timestamps events, which keeps measurement concerns out of the protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[non_exhaustive]
 pub enum Event {
     /// This node suspects a member.
     Suspected(NodeId),
@@ -89,6 +90,7 @@ impl RejectReason {
 
 /// Why a node rejected a write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[non_exhaustive]
 pub enum RejectReason {
     /// The key is empty, reserved or longer than [`MAX_KEY_BYTES`].
     KeyLength,

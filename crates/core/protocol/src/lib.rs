@@ -27,36 +27,48 @@ mod time;
 mod view;
 mod wire;
 
-pub use any_node::{AnyMessage, AnyNode, AnyProtocol, BoxedMessage, Configs, MakeNode, make_nodes};
-pub use any_spec::{AnySpec, NodeSetup, spec};
 pub use category::MessageCategory;
 pub use command::{
-    Command, Contact, Entry, Key, MAX_KEY_BYTES, MAX_PROPOSAL_BYTES, MAX_VALUE_BYTES, SHARED_KEY_PREFIX,
-    Value, WarmBoot, WriteMetadata, is_multi_writer,
+    Command, Contact, Entry, Key, MAX_KEY_BYTES, MAX_PROPOSAL_BYTES, MAX_VALUE_BYTES, Value, WarmBoot,
+    WriteMetadata, is_multi_writer,
 };
-pub use delay_queue::DelayQueue;
 pub use error::{Error, ErrorKind};
 pub use event::{Dot, Event, RejectReason};
-pub use id::{MAX_ZONES, NodeId, WIRE_ID_BYTES, mix, rank};
-pub use ip::{IpVersion, UnknownIpVersion};
-pub use link_config::{BACKLOG_BYTES, PoolConfig, idle_connections};
-pub use node_set::NodeSet;
+pub use id::NodeId;
+pub use link_config::PoolConfig;
 pub use output::{Channel, ConnectionEvent, Output, Transport};
-pub use parse::{
-    ParseNumberError, format_count, parse_bytes, parse_bytes_per_second, parse_count, parse_duration,
-    parse_fraction, parse_micros, parse_number, to_integer,
-};
-pub use protocol::{ExternalRuntime, Protocol, RuntimeFailure, RuntimeFailureKind, StartParams};
+pub use protocol::{Protocol, StartParams};
 /// Sampling methods for [`Random`].
 pub use rand::RngExt;
-pub use random::{Random, RandomStream, derive_seed, seeded_rng};
+pub use random::{Random, seeded_rng};
 pub use serde_message::{Identity, SerdeMessage};
-pub use settings::{Declaration, Preset, Settings};
+pub use settings::{Preset, Settings};
 pub use spec::{ClusterShape, Footprint, PacketRates, ProtocolSpec};
 pub use subject::{Features, Observations, Subject, SubjectKind};
 pub use time::Time;
 pub use view::{Counter, KeyExpiry, QueueStats, Status, StoredState, View};
 pub use wire::{
-    Compressible, DecodeError, Length, MAX_MESSAGE_BYTES, MessageSizes, Reader, Sink, Wire, length,
-    put_address, put_bytes, put_varint, varint_len,
+    Compressible, DecodeError, MAX_MESSAGE_BYTES, MessageSizes, Reader, Sink, Wire, put_address, put_bytes,
+    put_varint,
+};
+
+// For the other `rumormill-*` crates. These are not part of the public API.
+#[doc(hidden)]
+pub use {
+    any_node::{AnyMessage, AnyNode, AnyProtocol, BoxedMessage, Configs, MakeNode, make_nodes},
+    any_spec::{AnySpec, NodeSetup, spec},
+    command::SHARED_KEY_PREFIX,
+    delay_queue::DelayQueue,
+    id::{MAX_ZONES, WIRE_ID_BYTES, mix, rank},
+    ip::{IpVersion, UnknownIpVersion},
+    link_config::{BACKLOG_BYTES, idle_connections},
+    node_set::NodeSet,
+    parse::{
+        ParseNumberError, format_count, parse_bytes, parse_bytes_per_second, parse_count, parse_duration,
+        parse_fraction, parse_micros, parse_number, to_integer,
+    },
+    protocol::{ExternalRuntime, RuntimeFailure, RuntimeFailureKind},
+    random::{RandomStream, derive_seed},
+    settings::Declaration,
+    wire::{Length, length, varint_len},
 };

@@ -70,6 +70,7 @@ pub enum Transport {
 
 /// A change in the state of a peer connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub enum ConnectionEvent {
     /// Either side established a connection, which starts with a fresh stream.
     Up,

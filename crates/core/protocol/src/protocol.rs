@@ -130,6 +130,7 @@ pub enum RuntimeFailureKind {
 
 /// A node's startup parameters.
 #[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
 pub struct StartParams {
     /// This node's ID.
     pub me: NodeId,
@@ -139,4 +140,11 @@ pub struct StartParams {
     pub generation: u32,
     /// The seed for all of the node's randomness.
     pub seed: u64,
+}
+
+impl StartParams {
+    /// Creates the parameters, for example to start a node in a unit test.
+    pub const fn new(me: NodeId, address: SocketAddr, generation: u32, seed: u64) -> Self {
+        Self { me, address, generation, seed }
+    }
 }

@@ -33,7 +33,8 @@ pub trait ProtocolSpec: Protocol<Config: PartialEq> + Send + 'static {
 }
 
 /// What a protocol needs to know about a scenario, apart from its own settings.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
 pub struct ClusterShape {
     /// The initial cluster size.
     pub nodes: usize,

@@ -16,9 +16,10 @@ mod trouble;
 mod view;
 mod wording;
 
+use itertools::Itertools;
 use rumormill_results::{
     Check, Headline, Metric, MetricGroup, Parameter, Row, Status, Summary, SummaryKind, Threshold,
-    ThresholdResult, format::distinct, metric,
+    ThresholdResult, metric,
 };
 
 pub(crate) use self::{figure::is_clear_winner, sweep::series, view::View};
@@ -242,5 +243,5 @@ pub fn compared_metrics(summary: &Summary) -> Vec<Metric> {
 /// Starts with the event's.
 fn compared_latencies(summary: &Summary) -> Vec<Metric> {
     let all = event::metric(summary).into_iter().chain([metric::CONVERGENCE, metric::DETECTION]);
-    distinct(all.filter(|&metric| summary.has(metric)))
+    all.filter(|&metric| summary.has(metric)).unique().collect_vec()
 }

@@ -15,8 +15,9 @@ pub(crate) mod sweep;
 mod timeline;
 pub(crate) mod trade_off;
 
+use itertools::Itertools;
 pub use plot::Plot;
-use rumormill_results::{Metric, Parameter, Unit, format::distinct};
+use rumormill_results::{Metric, Parameter, Unit};
 use svg::Svg;
 pub use timeline::{Timeline, Track};
 
@@ -129,7 +130,7 @@ impl Axis {
 pub(crate) fn colors<'a>(names: impl IntoIterator<Item = &'a str>) -> Vec<usize> {
     let names: Vec<_> = names.into_iter().collect();
     let own_color = |name: &&str| STRATEGIES.iter().chain(&PROTOCOLS).position(|owner| owner == name);
-    let others = distinct(names.iter().filter(|name| own_color(name).is_none()));
+    let others = names.iter().filter(|name| own_color(name).is_none()).unique().collect_vec();
 
     let mut free: Vec<_> = (STRATEGIES.len()..).take(MAX_VARIANTS).collect();
     free.retain(|&color| names.iter().all(|name| own_color(name) != Some(color)));

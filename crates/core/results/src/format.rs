@@ -5,17 +5,6 @@ use crate::{Unit, units};
 /// The placeholder for a value that wasn't measured.
 pub const NO_VALUE: &str = "–";
 
-/// Removes repeated items, keeping the order of first appearance.
-pub fn distinct<T: PartialEq>(items: impl IntoIterator<Item = T>) -> Vec<T> {
-    let mut all = Vec::new();
-    for item in items {
-        if !all.contains(&item) {
-            all.push(item);
-        }
-    }
-    all
-}
-
 /// Formats up to four significant digits, or an integer from 1,000 up: `0.0167`, `2.5`, `10,000`.
 pub fn short_number(number: f64) -> String {
     if number >= 1_000.0 {

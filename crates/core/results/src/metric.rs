@@ -4,6 +4,8 @@ mod names;
 mod table;
 mod values;
 
+use std::hash::{Hash, Hasher};
+
 use std::sync::LazyLock;
 
 use derive_more::Display;
@@ -65,6 +67,13 @@ pub struct Metric {
     pub statistic: Option<Statistic>,
     /// Set for the bandwidth of one message type.
     pub message_type: Option<&'static str>,
+}
+
+/// The name determines the other fields.
+impl Hash for Metric {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.name().hash(state);
+    }
 }
 
 /// How many values a metric has in a run.

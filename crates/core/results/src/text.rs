@@ -1,5 +1,6 @@
 //! Plain-text formatting helpers.
 
+use itertools::Itertools;
 use textwrap::{Options, WordSplitter};
 
 use crate::printable;
@@ -39,8 +40,8 @@ pub fn paragraph(columns: usize, first: &str, text: &str) -> String {
         .word_splitter(WordSplitter::NoHyphenation);
 
     let text = printable(&text.replace(['\n', '\t'], " "));
-    let words = unbreakable_words(&text).into_iter().map(|words| words.join(NO_BREAK_SPACE));
-    textwrap::fill(&Vec::from_iter(words).join(" "), options).trim_end().replace(NO_BREAK_SPACE, " ") + "\n"
+    let mut words = unbreakable_words(&text).into_iter().map(|words| words.join(NO_BREAK_SPACE));
+    textwrap::fill(&words.join(" "), options).trim_end().replace(NO_BREAK_SPACE, " ") + "\n"
 }
 
 /// Groups the words that must share a line: each is on its own, except for a number and its unit.

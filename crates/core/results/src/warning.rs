@@ -5,6 +5,7 @@ mod causes;
 mod problem;
 mod verdict;
 
+use itertools::Itertools;
 use serde::{Deserialize, Serialize};
 
 pub use self::{advice::*, problem::*, verdict::*};
@@ -41,7 +42,7 @@ pub fn merge_warnings(runs: &[(String, &Verdict)]) -> Vec<Warning> {
 
             // A run can report a code several times, for example once per lost host.
             let same_code = problems.iter().filter(|other| other.is_like(diagnostic));
-            let text = same_code.map(|other| other.text.as_str()).collect::<Vec<_>>().join(" ");
+            let text = same_code.map(|other| other.text.as_str()).join(" ");
 
             let is_same =
                 |known: &&mut Warning| known.code == diagnostic.code && known.invalidates == invalidates;

@@ -59,7 +59,7 @@ pub struct ScenarioBuilder {
     pub(crate) axes: Vec<Axis>,
     /// Whether `workload.write_bytes` came from a preset or built-in workload rather than the user.
     pub(crate) has_default_size: bool,
-    /// See [`adapt_warm_up`](Self::adapt_warm_up).
+    /// See [`set_shortest_warm_up`](Self::set_shortest_warm_up).
     pub(crate) shortest_warm_up: Option<Duration>,
     /// The file passed to `--values`.
     pub(crate) value_file: Option<ValueFile>,

@@ -2,6 +2,7 @@
 
 use std::fmt::Debug;
 
+use itertools::Itertools;
 use rumormill_alternatives::{BaselineTiming, FocaSettings, MemberlistSettings};
 use rumormill_node::NodeSettings;
 use rumormill_protocol::Error;
@@ -54,5 +55,5 @@ pub(crate) fn unknown_key(error: &Error) -> (&str, &str) {
 
 /// The point of a case, such as `cluster.nodes=100, node.fanout=3`.
 pub(crate) fn name(point: &[(String, String)]) -> String {
-    Vec::from_iter(point.iter().map(|(key, value)| format!("{key}={value}"))).join(", ")
+    point.iter().map(|(key, value)| format!("{key}={value}")).join(", ")
 }

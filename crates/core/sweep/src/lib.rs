@@ -14,4 +14,4 @@ mod schedule;
 pub use destination::{Destination, Draft, Outcome};
 pub use plan::Plan;
 pub use run::measure_and_save;
-pub use schedule::{SweepProgress, counted};
+pub use schedule::SweepProgress;

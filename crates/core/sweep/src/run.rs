@@ -8,7 +8,7 @@ use std::{
 use blake3::Hash;
 use rumormill_coordinator::Variant;
 use rumormill_protocol::Error;
-use rumormill_results::{Run, SummaryBuilder, differences};
+use rumormill_results::{Run, SummaryBuilder, differences, format::pluralize};
 
 use crate::{
     Destination, Draft, Outcome, SweepProgress,
@@ -122,10 +122,10 @@ impl<'a> Sweep<'a> {
             self.fingerprints.len()
         ));
         if unused > 0 {
-            let runs = if unused == 1 { "run" } else { "runs" };
+            let runs = pluralize(unused as u64, "earlier run", "earlier runs");
             let directory = self.draft.directory.path().join(UNUSED_RUNS_DIR);
             progress.warn(&Error::input(format!(
-                "{} contains {unused} earlier {runs} that this command can't reuse",
+                "{} contains {runs} that this command can't reuse",
                 directory.display()
             )));
         }

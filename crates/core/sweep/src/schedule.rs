@@ -17,7 +17,7 @@ use std::{
 
 use rumormill_coordinator::{LiveRun, Progress, comparison};
 use rumormill_protocol::Error;
-use rumormill_results::{Run, Statistic, Summary, VerdictStatus, metric, units};
+use rumormill_results::{Run, Statistic, Summary, VerdictStatus, format::pluralize, metric};
 use tracing::{debug, info};
 
 use self::{
@@ -97,7 +97,7 @@ pub(crate) fn execute(
     let queue = Queue::new(shared, queue::limits(plan.jobs));
     let tracker = Tracker::new(tasks.iter().map(|task| (task.row_name(), task.cost())));
 
-    progress.log(&format!("{}: {}", plan.case().name, counted(tasks.len(), "run")));
+    progress.log(&format!("{}: {}", plan.case().name, pluralize(tasks.len() as u64, "run", "runs")));
     comparison::warn(plan.variants, progress);
 
     let mut batch = Batch {
@@ -278,7 +278,7 @@ fn figures(run: &Run) -> String {
         parts.push("missing writes".to_owned());
     }
     if !run.verdict.warnings.is_empty() {
-        parts.push(counted(run.verdict.count_causes(), "warning"));
+        parts.push(pluralize(run.verdict.count_causes() as u64, "warning", "warnings"));
     }
     parts.join(", ")
 }
@@ -354,10 +354,4 @@ pub trait SweepProgress: Progress {
     fn check_interruption(&self) -> Result<(), Error> {
         if self.interrupted() { Err(Error::interrupted()) } else { Ok(()) }
     }
-}
-
-/// Formats a number of runs or tests, such as `12 runs`.
-pub fn counted(count: usize, noun: &str) -> String {
-    let plural = if count == 1 { "" } else { "s" };
-    format!("{} {noun}{plural}", units::count(count as u64))
 }

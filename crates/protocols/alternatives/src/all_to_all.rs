@@ -265,6 +265,7 @@ impl Protocol for AllToAll {
                 }
             }
             (Command::Delete { request_id, .. }, _) => self.core.delete(request_id),
+            _ => {}
         }
     }
 

@@ -193,12 +193,7 @@ impl Protocol for Cassandra {
             Command::Delete { request_id, .. } if is_running => {
                 self.links.out.emit(Event::Rejected { request_id, rejection: RejectReason::Unsupported });
             }
-            Command::WarmBoot(_)
-            | Command::Join { .. }
-            | Command::Leave
-            | Command::Put { .. }
-            | Command::Delete { .. }
-            | Command::Propose { .. } => {}
+            _ => {}
         }
     }
 

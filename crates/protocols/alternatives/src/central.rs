@@ -263,6 +263,7 @@ impl Protocol for Central {
                 }
             }
             (Command::Delete { request_id, .. }, _) => self.core.delete(request_id),
+            _ => {}
         }
     }
 

@@ -196,6 +196,7 @@ impl Protocol for Foca {
             }
             (Command::Put { request_id, key, value }, _) => self.put(now, request_id, &key, value),
             (Command::Delete { request_id, .. }, _) => self.core.delete(request_id),
+            _ => {}
         }
     }
 
@@ -221,7 +222,7 @@ impl Protocol for Foca {
 
 impl Foca {
     fn start(&mut self, warm: Option<&Arc<WarmBoot>>) {
-        let StartParams { me, address, generation, seed } = self.core.start;
+        let StartParams { me, address, generation, seed, .. } = self.core.start;
         let (write_sender, write_receiver) = channel();
         self.write_receiver = Some(write_receiver);
         self.swim = Some(foca::Foca::with_custom_broadcast(
@@ -461,7 +462,7 @@ mod tests {
     #[test]
     fn a_member_that_dies_in_many_generations_has_one_timer() {
         let address = ([127, 0, 0, 1], 1).into();
-        let start = StartParams { me: NodeId(0), address, generation: 0, seed: 1 };
+        let start = StartParams::new(NodeId(0), address, 0, 1);
         let config = FocaConfig { settings: FocaSettings::default(), nodes: 2 };
         let mut node = Foca::new(&config, &start, Time::ZERO);
         node.handle_command(Time::ZERO, Command::Join { seeds: Vec::new() });

@@ -287,11 +287,7 @@ impl Protocol for Iroh {
                     rejection: RejectReason::Unsupported,
                 }));
             }
-            Command::WarmBoot(_)
-            | Command::Join { .. }
-            | Command::Put { .. }
-            | Command::Delete { .. }
-            | Command::Propose { .. } => {}
+            _ => {}
         }
     }
 

@@ -296,6 +296,7 @@ impl Protocol for Memberlist {
             (Command::Delete { request_id, .. }, _) => {
                 self.out.emit(Event::Rejected { request_id, rejection: RejectReason::Unsupported });
             }
+            _ => {}
         }
 
         self.after_input(now);

@@ -164,7 +164,7 @@ impl Protocol for LibraryNode {
             Command::Delete { request_id, .. } => {
                 self.events.push_back(Event::Rejected { request_id, rejection: RejectReason::Unsupported });
             }
-            Command::Propose { .. } => {}
+            _ => {}
         }
     }
 

@@ -182,6 +182,7 @@ impl Protocol for Node {
                 self.replication.replica.clear_sync_pending(peer);
                 self.membership.handle_failed_dial(cx, peer);
             }
+            _ => {}
         }
 
         self.wake_at = self.next_deadline();
@@ -240,6 +241,7 @@ impl Protocol for Node {
                 self.replication.write(&mut self.cx, LocalWrite { request_id, key, value: None });
             }
             (Command::Propose { slot, value }, _) => self.quorum.propose(&mut self.cx, slot, value),
+            _ => {}
         }
 
         self.wake_at = self.next_deadline();

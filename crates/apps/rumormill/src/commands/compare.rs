@@ -1,9 +1,9 @@
 //! `rumormill compare`: `run` with a default `--sync` axis.
 
+use itertools::Itertools;
 use rumormill_coordinator::Registry;
 use rumormill_node::SyncStrategy;
 use rumormill_protocol::Error;
-use rumormill_results::format::distinct;
 use rumormill_scenario::{RUMORMILL, ScenarioBuilder};
 
 use crate::{cases::CaseOptions, sweep};
@@ -45,7 +45,7 @@ pub(crate) fn run(args: CaseOptions, registry: &Registry) -> Result<u8, Error> {
         // `node.preset` may select a further strategy.
         let own = builder.subjects().into_iter().filter_map(|node| Some(node.gossip.sync?.strategy));
         let strategies = SyncStrategy::COMPARED_BY_DEFAULT.map(SyncStrategy::name).into_iter().chain(own);
-        builder.set_axis("node.sync", &distinct(strategies))?;
+        builder.set_axis("node.sync", &strategies.unique().collect_vec())?;
     }
     sweep::run(builder, args, registry)
 }

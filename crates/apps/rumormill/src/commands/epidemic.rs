@@ -1,6 +1,6 @@
 //! `rumormill epidemic`: how many rounds a rumor needs in the textbook model.
 
-use std::{str::FromStr, time::Instant};
+use std::time::Instant;
 
 use clap::{
     Args,
@@ -12,7 +12,6 @@ use rumormill_protocol::Error;
 use rumormill_report::{Table, terminal};
 use rumormill_results::{Unit, units};
 use serde_json::json;
-use strum::{ParseError, VariantNames};
 
 use crate::{
     exit_code::SUCCESS,
@@ -48,19 +47,19 @@ pub(crate) struct EpidemicArgs {
     #[arg(long, value_name = "F", default_value_t = 1, value_parser = count_up_to(MAX_NODES))]
     fanout: usize,
     /// Direction
-    #[arg(long, default_value = "push", value_parser = one_of::<Spread>())]
+    #[arg(long, default_value = "push", value_parser = one_of(Spread::ALL, Spread::name))]
     spread: Spread,
     /// Timing
     ///
     /// Nodes call in synchronous rounds, at the times of a Poisson process, or on timers with random phases.
-    #[arg(long, default_value = "rounds", value_parser = one_of::<CallSchedule>())]
+    #[arg(long, default_value = "rounds", value_parser = one_of(CallSchedule::ALL, CallSchedule::name))]
     calls: CallSchedule,
     /// When a node stops spreading the rumor (see --help)
     ///
     /// With `never`, the epidemic ends when all nodes know the rumor. With `blind-counter`, a node stops after k
     /// rounds, and with `blind-coin` it stops with probability 1/k after each round. `feedback-counter` and
     /// `feedback-coin` count only the rounds in which all its copies went to nodes that already knew.
-    #[arg(long, default_value = "never", value_parser = one_of::<StopRule>(), hide_possible_values = true)]
+    #[arg(long, default_value = "never", value_parser = one_of(StopRule::ALL, StopRule::name), hide_possible_values = true)]
     stop: StopRule,
     /// Parameter of --stop; higher values spread the rumor for longer [default: 1]
     #[arg(short, value_parser = count_up_to(MAX_COUNT))]
@@ -76,11 +75,13 @@ pub(crate) struct EpidemicArgs {
     json: bool,
 }
 
-fn one_of<T>() -> impl TypedValueParser<Value = T>
+fn one_of<T>(all: &'static [T], name_of: fn(T) -> &'static str) -> impl TypedValueParser<Value = T>
 where
-    T: FromStr<Err = ParseError> + VariantNames + Clone + Send + Sync + 'static,
+    T: Copy + Send + Sync,
 {
-    PossibleValuesParser::new(T::VARIANTS).try_map(|name| name.parse())
+    PossibleValuesParser::new(all.iter().copied().map(name_of)).map(move |name| {
+        all.iter().copied().find(|&value| name_of(value) == name).expect("clap has checked the name")
+    })
 }
 
 /// The means over all repetitions of one size.

@@ -3,6 +3,7 @@
 mod metrics;
 
 use clap::Args;
+use itertools::Itertools;
 use rumormill_protocol::Error;
 use rumormill_results::{Metric, RESULT_SCHEMA};
 use rumormill_scenario::{Protocols, RUMORMILL, ScenarioKey, json_schema, keys, search};
@@ -103,7 +104,7 @@ pub(crate) fn text(args: &KeysArgs, protocols: &Protocols) -> Result<String, Err
     if word.is_empty() {
         return Ok(overview(&found));
     }
-    Ok(definition.into_iter().chain(found.iter().map(lines)).collect::<Vec<_>>().join("\n"))
+    Ok(definition.into_iter().chain(found.iter().map(lines)).join("\n"))
 }
 
 /// One line per key, grouped by table.

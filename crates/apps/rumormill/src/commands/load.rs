@@ -8,8 +8,9 @@ use rumormill_load::{LoadTest, STATE_KEYS, add_defaults};
 use rumormill_node::SyncStrategy;
 use rumormill_protocol::{Error, ParseNumberError, parse_number};
 use rumormill_results::Summary;
+use rumormill_results::format::pluralize;
 use rumormill_scenario::{Matrix, RUMORMILL, ScenarioBuilder, Trace, key};
-use rumormill_sweep::{Destination, counted};
+use rumormill_sweep::Destination;
 
 use crate::{
     backends::programs,
@@ -132,7 +133,7 @@ pub(crate) fn run(args: &LoadArgs, registry: &Registry) -> Result<u8, Error> {
             Destination::claim("load", Some(out), options.existing_policy())?
                 .reserve(&Summary::default(), [])?;
         }
-        let runs = counted(variants.len(), "load test")
+        let runs = pluralize(variants.len() as u64, "load test", "load tests")
             + "; the figures below are for the initial --rate, and grow with each step";
         return DryRun { variants: &test.first_steps()?, runs }.print(fleet, registry);
     }

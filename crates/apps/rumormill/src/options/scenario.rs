@@ -7,6 +7,7 @@ use std::{
 
 use clap::Args;
 use humantime::format_duration;
+use itertools::Itertools;
 use rumormill_coordinator::Registry;
 use rumormill_input::{read_trace, read_values};
 use rumormill_node::SyncStrategy;
@@ -270,7 +271,7 @@ impl ScenarioOptions {
                 .hint("they set the same key, so remove one of them"));
         }
 
-        let names = Vec::from_iter(strategies.iter().map(|strategy| strategy.name())).join(",");
+        let names = strategies.iter().map(|strategy| strategy.name()).join(",");
         set_value_or_list(builder, &format!("--sync {names}"), &format!("node.sync={names}"))
     }
 

@@ -1,5 +1,6 @@
 //! An answer quotes the figures of the rows that it names, and never ranks rows that are within the noise.
 
+use itertools::Itertools;
 use proptest::{prelude::*, test_runner::TestCaseResult};
 use rumormill_report::answer::{Answer, Change, Figure, Finding, Supplement};
 use rumormill_results::{MetricGroup, Summary, Unit, metric, units};
@@ -36,7 +37,7 @@ fn an_answer_quotes_its_rows_and_ranks_only_beyond_the_noise() {
         let answer = Answer::new(&summary);
         let title = answer.title();
         println!("{title}");
-        prop_assert!(Vec::from_iter(outcome.stdout.split_whitespace()).join(" ").contains(&title), "{title}");
+        prop_assert!(outcome.stdout.split_whitespace().join(" ").contains(&title), "{title}");
 
         if summary.status.is_valid() && summary.thresholds.is_empty() {
             let has_lost_data = summary.rows.iter().any(|row| row.metrics.has_lost_data());

@@ -1,8 +1,10 @@
 //! A scenario gives the same result however it is described and executed.
 
-use std::{collections::BTreeSet, env, fs, path::Path};
+use std::{collections::BTreeSet, env};
 
+use itertools::Itertools;
 use proptest::prelude::*;
+use rumormill_scenario::PRESETS;
 
 use crate::{
     generator::{BASE, NETWORK, NODE, WORKLOAD, harsh_scenarios, scenarios},
@@ -27,6 +29,11 @@ const FLAGS: [(&str, &str); 8] = [
 fn short_scenarios() -> impl Strategy<Value = Scenario> {
     let fixed = "cluster.nodes = 8; phases.warm_up = '2s'; phases.measure = '6s'";
     scenarios(fixed, &[NODE, NETWORK, WORKLOAD, &[("repetitions", 0.3, "2")]])
+}
+
+/// The name and the text of each preset.
+fn all_presets() -> impl Iterator<Item = (&'static str, &'static str)> {
+    PRESETS.into_iter().flat_map(|(_, presets)| presets.iter().copied())
 }
 
 fn matches(
@@ -86,6 +93,26 @@ fn a_point_is_the_same_alone_in_a_sweep_and_resumed() {
     });
 }
 
+/// A long interval needs a longer warm-up than the default, which both must choose.
+#[test]
+fn the_library_gives_the_same_result_as_the_command() {
+    let registry = rumormill::standard_registry();
+    let slow_gossip = ["node.sync=delta", "node.sync_interval=5s"];
+
+    for ((preset, text), extra) in all_presets().cartesian_product([&[][..], &slow_gossip]) {
+        let settings = [&["cluster.nodes=20", "fidelity=message", "repetitions=1"], extra].concat();
+        let simulated = rumormill::simulate(&registry, preset, &settings).expect("a valid scenario");
+
+        let options: Vec<_> = settings.iter().map(|setting| format!("--set={setting}")).collect();
+        let mut arguments = vec!["run", "--on=sim"];
+        arguments.extend(options.iter().map(String::as_str));
+        let outcome = run_command(&Scenario::from_toml(text), &arguments).expect("a valid scenario");
+
+        let hash = simulated.event_hash.expect("a simulation has a hash");
+        assert_eq!(outcome.summary()["runs"][0]["event_hash"], hash, "{preset} with {extra:?}");
+    }
+}
+
 #[test]
 #[ignore = "set RUMORMILL_BASELINE to the binary from before a refactoring"]
 fn another_build_gives_the_same_results() {
@@ -99,13 +126,9 @@ fn another_build_gives_the_same_results() {
         Ok(())
     };
 
-    let presets = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../core/scenario/presets");
-    for path in fs::read_dir(presets).expect("a directory").flatten().map(|file| file.path()) {
-        if path.extension().is_some_and(|extension| extension == "toml") {
-            let preset = Scenario::from_toml(&fs::read_to_string(&path).expect("a readable file"));
-            law(&preset.with(BASE).with("cluster.nodes = 60"))
-                .unwrap_or_else(|error| panic!("{path:?}: {error}"));
-        }
+    for (name, text) in all_presets() {
+        law(&Scenario::from_toml(text).with(BASE).with("cluster.nodes = 60"))
+            .unwrap_or_else(|error| panic!("{name}: {error}"));
     }
     check("baseline", 100, prop_oneof![harsh_scenarios(), recoverable_scenarios()], law);
 }

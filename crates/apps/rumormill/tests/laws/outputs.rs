@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use itertools::Itertools;
 use proptest::{prelude::*, test_runner::TestCaseResult};
 use regex_lite::Regex;
 use serde_json::Value;
@@ -112,7 +113,7 @@ fn main_rows(outcome: &Outcome, summary: &Value) -> Vec<Row> {
         let cells = [
             ("sustained", step["sustained"].clone()),
             ("status", text(&test["status"]).to_owned()),
-            ("warnings", Vec::from_iter(warnings(test)).join(" ")),
+            ("warnings", warnings(test).iter().join(" ")),
         ];
         Row::from(cells.map(|(heading, cell)| (heading.to_owned(), cell)))
     });

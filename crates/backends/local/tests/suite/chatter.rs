@@ -127,7 +127,7 @@ impl Protocol for HeartbeatProtocol {
             }
             Command::Put { .. } => self.next_round = Some(now + ROUND / 2),
             Command::Delete { .. } => std::thread::sleep(BUSY),
-            Command::Join { .. } | Command::Propose { .. } => {}
+            _ => {}
         }
     }
 

@@ -12,7 +12,7 @@ use super::{
     connections::{HandshakeState, OutgoingMessage},
     cost::{self, QuicTimeouts},
 };
-use crate::simulated::FlightSize;
+use crate::packet::FlightSize;
 
 /// Maximum number of out-of-order stream flights to buffer before closing the connection. Real nodes
 /// never have more packets than this in flight.

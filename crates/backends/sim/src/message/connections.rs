@@ -6,7 +6,7 @@ use rumormill_protocol::{
 };
 
 use super::{connection_state::ConnectionState, cost, node::MessageNode};
-use crate::{connection_id::ConnectionId, simulated::FlightSize};
+use crate::{connection_id::ConnectionId, packet::FlightSize};
 
 /// One in this many messages is encoded to verify its declared size. Large messages are sampled less
 /// often, because compressing them at this rate took a fifth of the time in full-state runs.

@@ -8,7 +8,7 @@ use std::time::Duration;
 use rumormill_net::{MAX_PACKET_BYTES, Path};
 use rumormill_protocol::{PoolConfig, varint_len};
 
-use crate::simulated::FlightSize;
+use crate::packet::FlightSize;
 
 /// Size of a short header (flags, connection ID, packet number) and the AEAD tag.
 pub(super) const PACKET_OVERHEAD_BYTES: usize = 1 + 8 + 1 + 16;

@@ -5,7 +5,7 @@
 use rumormill_protocol::BoxedMessage;
 
 use super::cost;
-use crate::{connection_id::ConnectionId, simulated::TrafficVolume};
+use crate::{connection_id::ConnectionId, packet::TrafficVolume};
 
 /// One or more QUIC packets that travel between two nodes as a single event.
 #[derive(Clone, Debug)]

@@ -24,7 +24,8 @@ use super::{
 use crate::{
     connection_id::ConnectionId,
     elided::{ElidedCounters, ElidedPackets},
-    simulated::{Outbox, SimTransport, TrafficVolume},
+    packet::TrafficVolume,
+    simulated::{Outbox, SimTransport},
 };
 
 /// Default maximum queueing delay of a downlink.

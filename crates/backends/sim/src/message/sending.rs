@@ -16,7 +16,8 @@ use super::{
 };
 use crate::{
     connection_id::ConnectionId,
-    simulated::{FlightSize, Outbox, TrafficVolume, UndeliveredFlight},
+    packet::{FlightSize, TrafficVolume, UndeliveredFlight},
+    simulated::Outbox,
 };
 
 /// A batch of messages to send on one connection.

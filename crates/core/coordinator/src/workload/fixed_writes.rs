@@ -10,7 +10,7 @@ use super::{
     StepGenerator, Writers, WrittenValues,
     keys::{KeyIndex, Keys},
 };
-use crate::schedule::ScheduledStep;
+use crate::step::ScheduledStep;
 
 /// Generates the `[[write]]` entries. Like other writes, they pick their keys at random.
 pub(super) struct FixedWriteGenerator {

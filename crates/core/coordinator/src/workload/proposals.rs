@@ -7,7 +7,7 @@ use rumormill_protocol::{NodeId, Random, RandomStream, Time, derive_seed, seeded
 use rumormill_scenario::Case;
 
 use super::{StepGenerator, Writers, WrittenValues, values::random_value};
-use crate::schedule::ScheduledStep;
+use crate::step::ScheduledStep;
 
 /// The size of a proposed value, chosen to match a configuration hash.
 const VALUE_BYTES: usize = 32;

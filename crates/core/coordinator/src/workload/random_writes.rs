@@ -11,7 +11,7 @@ use super::{
     keys::Keys,
     slots::{Slot, slots},
 };
-use crate::schedule::ScheduledStep;
+use crate::step::ScheduledStep;
 
 /// Generates one phase's puts and deletes, at random times or evenly spaced.
 ///

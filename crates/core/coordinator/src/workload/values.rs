@@ -13,7 +13,7 @@ use super::{
     json::json,
     sample::{Sample, compression_ratio},
 };
-use crate::schedule::ScheduledStep;
+use crate::step::ScheduledStep;
 
 /// The golden ratio minus 1. Stepping around a circle by this fraction spreads points most evenly (Knuth, The
 /// Art of Computer Programming, vol. 3, section 6.4).
@@ -41,7 +41,7 @@ pub(crate) struct ShuffledFile<'a> {
 
 impl<'a> ValueSource<'a> {
     /// # Panics
-    /// If the values file hasn't been loaded, which [`check`](crate::comparison::check) rules out.
+    /// If the values file hasn't been loaded, which [`validate`](crate::comparison::validate) rules out.
     pub(crate) fn new(case: &'a Case) -> Self {
         match &case.workload.values {
             Values::Random => Self::Random,

@@ -206,6 +206,7 @@ impl FakeCluster {
                 self.left.push(node);
                 self.schedule_event(&self.others(node), UPDATE_DELAY, Event::Left(node));
             }
+            _ => {}
         }
     }
 }

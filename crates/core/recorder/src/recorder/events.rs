@@ -108,7 +108,8 @@ impl Recorder<'_> {
             Event::LeaderChosen { .. } | Event::LeaderLost => {
                 self.leader_events.insert(node, TimedEvent { at, node, event });
             }
-            Event::Conflict(..) | Event::Decided { .. } => {}
+            // Only the collectors need the other events.
+            _ => {}
         }
 
         // A new node writes its own keys before it has contact with others.

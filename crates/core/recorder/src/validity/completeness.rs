@@ -122,6 +122,7 @@ const fn cause_of_rejection(rejection: RejectReason) -> &'static str {
             "too many writes queued up while a restarted node recovered its earlier ones"
         }
         RejectReason::CommandFailed => "the recipe's write command failed (see the node's log)",
+        _ => "the protocol refused them",
     }
 }
 

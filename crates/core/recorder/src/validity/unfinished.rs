@@ -1,5 +1,6 @@
 //! Events that had not reached all nodes when the run ended.
 
+use itertools::Itertools;
 use rumormill_results::{Problem, Run, Severity::Warning, code, metric, units::count};
 use rumormill_scenario::Phases;
 
@@ -123,11 +124,11 @@ fn not_converged(facts: &Facts<'_>, mut kinds: Vec<Missing>) -> Option<Problem> 
         return None;
     }
 
-    let phrases = kinds.iter().map(|&Missing { number, phrases: [singular, plural], .. }| match number {
+    let mut phrases = kinds.iter().map(|&Missing { number, phrases: [singular, plural], .. }| match number {
         1 => format!("one {singular}"),
         _ => format!("{} {plural}", count(number)),
     });
-    let mut text = format!("When the run ended, {}.", Vec::from_iter(phrases).join(", "));
+    let mut text = format!("When the run ended, {}.", phrases.join(", "));
     if kinds.iter().any(|kind| kind.is_timed) {
         text += " The affected latencies are lower bounds (marked >).";
     }

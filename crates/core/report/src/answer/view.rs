@@ -2,9 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use rumormill_results::{
-    Metric, Parameter, RatioMetric, Summary, SummaryKind, Threshold, format::distinct, metric,
-};
+use itertools::Itertools;
+use rumormill_results::{Metric, Parameter, RatioMetric, Summary, SummaryKind, Threshold, metric};
 
 use super::{Answer, Figure, Finding, compared_latencies, compared_metrics, event, series, sweep};
 use crate::MAIN_HISTOGRAMS;
@@ -142,7 +141,7 @@ impl Answer<'_> {
     }
 
     fn measured(&self, metrics: Vec<Metric>) -> Vec<Metric> {
-        distinct(metrics.into_iter().filter(|&metric| self.summary.has(metric)))
+        metrics.into_iter().filter(|&metric| self.summary.has(metric)).unique().collect_vec()
     }
 
     /// If the answer is about a choice, each row is compared with the first choice of its own variant.

@@ -8,7 +8,8 @@ mod rows;
 mod supplements;
 mod sweeps;
 
-use rumormill_results::{Conditions, Parameter, Row, Status, Summary, format::distinct, text::list};
+use itertools::Itertools;
+use rumormill_results::{Conditions, Parameter, Row, Status, Summary, text::list};
 
 use self::phrases::{amount, circumstances};
 use super::{Answer, Figure, Finding};
@@ -73,7 +74,7 @@ impl Answer<'_> {
     fn describe(&self) -> String {
         let summary = self.summary;
         let reasons = summary.warnings.iter().filter(|warning| warning.invalidates);
-        let reasons = distinct(reasons.map(|warning| warning.code.as_str())).join(", ");
+        let reasons = reasons.map(|warning| warning.code.as_str()).unique().join(", ");
         let subject = match summary.status {
             Status::Invalid if reasons.is_empty() => "Invalid result for",
             Status::Invalid => &format!("Invalid result ({reasons}) for"),
@@ -107,7 +108,7 @@ pub fn description(
     scenario: &str,
 ) -> String {
     let Some(nodes) = cluster_sizes(clusters) else { return format!("{subject} {scenario}") };
-    let names = distinct(variants.iter().map(|name| (*name).to_owned()));
+    let names = variants.iter().map(|name| (*name).to_owned()).unique().collect_vec();
     let names =
         if names.len() > MAX_NAMED_VARIANTS { format!("{} variants", names.len()) } else { list(&names) };
     let mut title = format!("{subject} {names} on {nodes} nodes");

@@ -1,6 +1,7 @@
 //! Charts with two axes: lines, labeled marks with error bars, and guides such as thresholds.
 
-use rumormill_results::{Metric, Summary, Value, format::distinct};
+use itertools::Itertools;
+use rumormill_results::{Metric, Summary, Value};
 
 use super::{
     Axis, Chart, Drawing, Size, color,
@@ -129,7 +130,7 @@ impl LineChart {
     fn draw(&self, size: Size) -> Chart {
         let mut chart = self.chart.clone();
         let named = self.lines.iter().filter(|line| !line.name.is_empty());
-        chart.legend = distinct(named.map(|line| (line.color, line.name.clone())));
+        chart.legend = named.map(|line| (line.color, line.name.clone())).unique().collect_vec();
         if chart.legend.len() == 1 {
             chart.legend.clear();
         }

@@ -1,6 +1,7 @@
 //! Lays out charts as a standalone SVG for slides and papers.
 
-use rumormill_results::{Status, format::distinct};
+use itertools::Itertools;
+use rumormill_results::Status;
 
 use super::{
     Chart, Drawing, Size,
@@ -35,7 +36,7 @@ pub(super) fn slide(layout: &Layout, title: &str, drawings: &[Drawing<'_>]) -> O
 
     let mut conditions = vec![layout.brief.clone()];
     if !layout.warnings.is_empty() {
-        let codes = distinct(layout.warnings.iter().map(|warning| warning.code.as_str()));
+        let codes = layout.warnings.iter().map(|warning| warning.code.as_str()).unique().collect_vec();
         conditions.push(format!("warnings: {}", codes.join(", ")));
     }
     if layout.status >= Status::Fail {
@@ -43,7 +44,7 @@ pub(super) fn slide(layout: &Layout, title: &str, drawings: &[Drawing<'_>]) -> O
     }
 
     let caption =
-        distinct(drafts.iter().flat_map(|chart| chart.captions.iter().map(String::as_str))).join(" ");
+        drafts.iter().flat_map(|chart| chart.captions.iter().map(String::as_str)).unique().join(" ");
     let slide = Slide { title, conditions: conditions.join(" · "), caption, drawings, drafts: &drafts };
     let svg = (MIN_UNITS..=MAX_UNITS).step_by(UNITS_STEP).find_map(|units| slide.draw(units))?;
     Some(svg.finish_standalone(title, FONTS))

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use self::Property::{Fill, Literal, Stroke, Tint, Tinted};
 use super::color;
+use itertools::Itertools;
 
 /// A color of the theme, which `style.css` can use as `var(--name)`.
 #[derive(Clone, Copy)]
@@ -130,14 +131,14 @@ pub(crate) fn stylesheet() -> String {
     css += "}\n";
 
     for (class, properties) in CLASSES {
-        let declarations = properties.iter().map(|property| match property {
+        let mut declarations = properties.iter().map(|property| match property {
             Fill(color) => format!("fill: var(--{});", color.name),
             Stroke(color) => format!("stroke: var(--{});", color.name),
             Tint(color) => format!("color: var(--{});", color.name),
             Tinted(name) => format!("{name}: currentColor;"),
             Literal(name, value) => format!("{name}: {value};"),
         });
-        css += &format!(".{class} {{ {} }}\n", Vec::from_iter(declarations).join(" "));
+        css += &format!(".{class} {{ {} }}\n", declarations.join(" "));
     }
     for (number, [light, dark]) in PALETTE.iter().enumerate() {
         css += &format!(".{} {{ color: light-dark({light}, {dark}); }}\n", color(number));
@@ -169,8 +170,9 @@ pub(super) fn attributes(classes: &[String]) -> String {
         }
     }
 
-    let attributes = values.into_iter().map(|(name, value)| format!(r#"{name}="{}""#, value.unwrap_or(tint)));
-    Vec::from_iter(attributes).join(" ")
+    let mut attributes =
+        values.into_iter().map(|(name, value)| format!(r#"{name}="{}""#, value.unwrap_or(tint)));
+    attributes.join(" ")
 }
 
 #[cfg(test)]

@@ -1,5 +1,6 @@
 //! Plots one metric against another, with a mark for each row.
 
+use itertools::Itertools;
 use rumormill_results::{Better, Metric, Parameter, Row, Status, Summary, Threshold};
 
 use super::{
@@ -64,8 +65,7 @@ pub(super) fn pareto_fronts<'a>(summary: &Summary, metrics: [Metric; 2]) -> Vec<
     let colors = colors(summary.rows.iter().map(|row| row.variant.as_str()));
     let rows: Vec<_> =
         summary.rows.iter().zip(colors).filter(|(row, _)| mark(row, metrics).is_some()).collect();
-    let place =
-        |row: &Row| Vec::from_iter(conditions.iter().map(|fixed| fixed.phrase(&row.point))).join(", ");
+    let place = |row: &Row| conditions.iter().map(|fixed| fixed.phrase(&row.point)).join(", ");
     if rows.len() < 2 {
         return Vec::new();
     }
@@ -121,12 +121,11 @@ fn mark(row: &Row, [x, y]: [Metric; 2]) -> Option<Mark> {
 }
 
 fn nouns(parameters: &[Parameter]) -> String {
-    Vec::from_iter(parameters.iter().map(Parameter::noun)).join(" and the ")
+    parameters.iter().map(Parameter::noun).join(" and the ")
 }
 
 fn values(row: &Row, parameters: &[Parameter]) -> String {
-    Vec::from_iter(parameters.iter().map(|parameter| parameter.label(&row.point.value(&parameter.key))))
-        .join(", ")
+    parameters.iter().map(|parameter| parameter.label(&row.point.value(&parameter.key))).join(", ")
 }
 
 fn dominates(row: &Row, other: &Row, metrics: [Metric; 2]) -> bool {

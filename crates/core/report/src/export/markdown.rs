@@ -1,5 +1,6 @@
 //! Markdown, for `summary.md` and comments on pull requests.
 
+use itertools::Itertools;
 use rumormill_results::is_hidden;
 
 use crate::layout::{Block, Fact, Layout, Table, Tone};
@@ -49,8 +50,8 @@ fn words(parts: [&str; 2], is_bold: bool) -> String {
     if is_bold { format!("**{text}**") } else { text }
 }
 
-fn line(first: &str, cells: impl Iterator<Item = String>) -> String {
-    format!("| {first} | {} |\n", Vec::from_iter(cells).join(" | "))
+fn line(first: &str, mut cells: impl Iterator<Item = String>) -> String {
+    format!("| {first} | {} |\n", cells.join(" | "))
 }
 
 /// Escapes text so that it stays on one line and can't inject Markdown or @-mentions.

@@ -5,7 +5,8 @@
 
 use std::collections::BTreeSet;
 
-use rumormill_results::{Metric, Metrics, Point, Quantity, Summary, Threshold, format::distinct};
+use itertools::Itertools;
+use rumormill_results::{Metric, Metrics, Point, Quantity, Summary, Threshold};
 
 use super::csv::{Line, table};
 
@@ -32,7 +33,7 @@ pub(crate) fn runs(summary: &Summary) -> String {
         line.text("event_hash", run.event_hash.as_deref().unwrap_or_default());
         add_metrics(&mut line, &run.metrics, &columns);
         line.text("status", run.status());
-        line.text("warnings", distinct(run.warnings.iter().map(|warning| warning.code.as_str())).join(" "));
+        line.text("warnings", run.warnings.iter().map(|warning| warning.code.as_str()).unique().join(" "));
         line
     });
     table(lines).unwrap_or_default()
@@ -41,7 +42,7 @@ pub(crate) fn runs(summary: &Summary) -> String {
 /// The listed metrics, followed by any other that has a threshold.
 fn metric_columns(summary: &Summary) -> Vec<Metric> {
     let listed = Metric::all().filter(|metric| metric.is_listed());
-    distinct(listed.chain(summary.parsed_thresholds().iter().map(Threshold::metric)))
+    listed.chain(summary.parsed_thresholds().iter().map(Threshold::metric)).unique().collect_vec()
 }
 
 /// The swept keys. A row lacks those that don't apply to it.

@@ -1,7 +1,8 @@
 //! The bandwidth of each choice of a setting, with a card per variant.
 
+use itertools::Itertools;
 use maud::{Markup, html};
-use rumormill_results::{Parameter, Row, format::distinct, metric, text::list, units};
+use rumormill_results::{Parameter, Row, metric, text::list, units};
 
 use super::{
     figures::{PARTS, parts, stacked_bar},
@@ -81,7 +82,7 @@ fn latencies(answer: &Answer<'_>, rows: &[&Row]) -> String {
     let facts = metrics.filter_map(|metric| {
         let extremes =
             Figure::extremes(rows.iter().copied(), metric)?.map(|figure| figure.value.show(metric.unit));
-        Some(format!("{} is {}", metric.noun(), distinct(extremes).join(" to ")))
+        Some(format!("{} is {}", metric.noun(), extremes.iter().unique().join(" to ")))
     });
     let facts = Vec::from_iter(facts);
     if facts.is_empty() { String::new() } else { format!("In every row, {}.", list(&facts)) }

@@ -1,7 +1,8 @@
 //! Chooses the charts and tables for each kind of result.
 
+use itertools::Itertools;
 use maud::{Markup, PreEscaped, html};
-use rumormill_results::{Metric, Parameter, Report, Summary, format::distinct, metric, redact_line};
+use rumormill_results::{Metric, Parameter, Report, Summary, metric, redact_line};
 
 use super::{
     Page, blocks_card,
@@ -88,7 +89,7 @@ fn run_page(report: &Report, answer: &Answer<'_>) -> Page {
 }
 
 fn curves_page(report: &Report, answer: &Answer<'_>, axis: &Parameter, layout: &Layout) -> Page {
-    let mut metrics = distinct(answer.leading_metrics().into_iter().chain(answer.metrics()));
+    let mut metrics = answer.leading_metrics().into_iter().chain(answer.metrics()).unique().collect_vec();
     metrics.truncate(2);
     Page {
         lead: curve_grid(&report.summary, axis, &metrics),
@@ -115,13 +116,13 @@ fn ranking(answer: &Answer<'_>, traded: [Metric; 2]) -> Markup {
     let mut rows = Vec::from_iter(&summary.rows);
     rows.sort_by_key(|row| (row.status, row.metrics.count(metric::BANDWIDTH)));
     let errors = answer.metrics().into_iter().filter(|metric| metric.is_error_count());
-    let mut metrics = distinct(traded.into_iter().chain(answer.limited_metrics()));
+    let mut metrics = traded.into_iter().chain(answer.limited_metrics()).unique().collect_vec();
     for main in MAIN_HISTOGRAMS {
         if metrics.iter().all(|metric| metric.base() != main) {
             metrics.push(main);
         }
     }
-    let metrics = distinct(metrics.into_iter().chain(errors));
+    let metrics = metrics.into_iter().chain(errors).unique().collect_vec();
 
     html! {
         div.cards.ranking {

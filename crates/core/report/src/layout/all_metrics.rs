@@ -2,7 +2,7 @@
 
 use rumormill_results::{
     Environment, FaultReport, Metric, Optimization, Report, Row, Run, Summary, Unit, format::NO_VALUE,
-    metric, text::width, units,
+    format::pluralize, metric, text::width, units,
 };
 
 use super::{Block, Fact, Table, with_warning_markers, zones};
@@ -67,10 +67,9 @@ fn faults(runs: &[Run]) -> Table {
     let mut table = Table::new("faults of the first seed", runs.iter().map(|run| &run.labels.variant));
     for (index, fault) in longest.into_iter().flatten().take(MAX_FAULTS).enumerate() {
         let FaultReport { kind, nodes, at_us, until_us, .. } = *fault;
-        let noun = if nodes == 1 { "node" } else { "nodes" };
+        let nodes = pluralize(nodes, "node", "nodes");
         let until = until_us.map_or_else(String::new, |until| format!(" to {}", offset(until)));
-        let label =
-            format!("{}: recovery from {kind} of {nodes} {noun}, {}{until}", index + 1, offset(at_us));
+        let label = format!("{}: recovery from {kind} of {nodes}, {}{until}", index + 1, offset(at_us));
 
         let cells = runs.iter().map(|run| {
             let mark = if run.verdict.status.is_distorted() { " !" } else { "" };

@@ -1,8 +1,9 @@
 //! The lines that say what was checked, and how it went.
 
+use itertools::Itertools;
 use rumormill_results::{
-    Check, Metric, NotChecked, Requirement, Row, Statistic, Summary, ThresholdResult, format::distinct,
-    metric, text::list, units,
+    Check, Metric, NotChecked, Requirement, Row, Statistic, Summary, ThresholdResult, metric, text::list,
+    units,
 };
 
 use super::{Notice, Tone};
@@ -48,9 +49,9 @@ pub(super) fn checks(summary: &Summary) -> Vec<Notice> {
         Notice::new(Tone::Good, passed.join(", ")),
     ];
     let writing = rows.iter().filter(|row| row.samples.writes > 0);
-    for reason in distinct(writing.clone().filter_map(|row| row.not_checked)) {
+    for reason in writing.clone().filter_map(|row| row.not_checked).unique().collect_vec() {
         let affected = writing.clone().filter(|row| row.not_checked == Some(reason));
-        let names = list(&distinct(affected.map(|row| row.variant.clone())));
+        let names = list(&affected.map(|row| row.variant.clone()).unique().collect_vec());
         if reason != NotChecked::NotReported {
             lines.push(Notice::new(Tone::Warning, format!("values not checked for {names}: {reason}")));
         }
@@ -68,7 +69,7 @@ fn lost_writes(rows: &[&Row]) -> String {
     };
 
     let affected: Vec<_> = rows.iter().filter(|row| row.metrics.count(metric::LOST_WRITES) > 0).collect();
-    let names = distinct(affected.iter().map(|row| row.variant.clone()));
+    let names = affected.iter().map(|row| row.variant.clone()).unique().collect_vec();
     match affected.len() {
         1 if rows.iter().all(|row| row.variant == names[0]) => text,
         1 => format!("{text} ({})", names[0]),
@@ -109,11 +110,15 @@ pub(super) fn threshold(result: &ThresholdResult) -> Notice {
         _ => format!(" fails in {} of {rows} rows", failed.len()),
     };
 
-    let mut notes = distinct(failed.iter().filter_map(|check| match &check.missing_samples {
-        Some(missing) => Some(format!("because of {}", missing.metric.bare_noun())),
-        None if check.is_stopped => Some("stopped early".to_owned()),
-        None => check.value.is_none().then(|| "not always measured".to_owned()),
-    }));
+    let mut notes = failed
+        .iter()
+        .filter_map(|check| match &check.missing_samples {
+            Some(missing) => Some(format!("because of {}", missing.metric.bare_noun())),
+            None if check.is_stopped => Some("stopped early".to_owned()),
+            None => check.value.is_none().then(|| "not always measured".to_owned()),
+        })
+        .unique()
+        .collect_vec();
     let samples = result.checks.iter().filter_map(|check| check.insufficient_sample_count).min();
     notes.extend(samples.map(|count| format!("as few as {} samples", units::count(count))));
     if rows > 1 && !notes.is_empty() {

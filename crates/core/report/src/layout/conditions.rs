@@ -2,9 +2,10 @@
 
 use std::iter;
 
+use itertools::Itertools;
 use rumormill_results::{
     Conditions, Network, Row, Summary,
-    format::{age, bits, bytes, distinct, percent, short_number, time},
+    format::{age, bits, bytes, percent, short_number, time},
     metric,
     text::{capitalize, list},
     units,
@@ -23,7 +24,8 @@ const COSTLY_HANDSHAKES_FRACTION: f64 = 0.5;
 pub(super) fn describe(summary: &Summary) -> Vec<Fact> {
     let clusters = summary.conditions();
     let rows = summary.checked_rows();
-    let strategies = distinct(summary.rows.iter().filter(|row| row.setup.is_some()).map(Row::strategy));
+    let strategies =
+        summary.rows.iter().filter(|row| row.setup.is_some()).map(Row::strategy).unique().collect_vec();
     let strategy = if let [only] = strategies[..] { only } else { None };
     let mut facts = cluster_facts(&clusters, strategy, zstd_savings(&rows));
 
@@ -33,7 +35,7 @@ pub(super) fn describe(summary: &Summary) -> Vec<Fact> {
     }
     let (stateful, stateless): (Vec<&Row>, _) = rows.iter().partition(|row| row.has_state());
     if !stateful.is_empty() && !stateless.is_empty() {
-        let names = list(&distinct(stateless.iter().map(|row| row.variant.clone())));
+        let names = list(&stateless.iter().map(|row| row.variant.clone()).unique().collect_vec());
         facts.push(Fact::new("caveat", format!("no state to replicate for {names}")));
     }
     facts.extend(
@@ -61,7 +63,7 @@ pub(super) fn describe(summary: &Summary) -> Vec<Fact> {
 pub(super) fn setting(summary: &Summary) -> String {
     let clusters = summary.conditions();
     let Some(nodes) = cluster_sizes(&clusters) else { return String::new() };
-    let kinds = distinct(clusters.iter().map(|cluster| kind_of_nodes(cluster)[0])).join(" or ");
+    let kinds = clusters.iter().map(|cluster| kind_of_nodes(cluster)[0]).unique().join(" or ");
     let state = state(&clusters).map(|size| format!(", each with {size} of state")).unwrap_or_default();
     match total_rate(&clusters) {
         Some(rate) => format!("{rate} on {nodes} {kinds} nodes{state}."),
@@ -75,7 +77,7 @@ fn resent_writes(rows: &[&Row]) -> Option<String> {
     let rows: Vec<_> = rows.iter().copied().filter(|row| count(row).is_some()).collect();
     let writes = counted(rows.iter().filter_map(|row| count(row)), "write", "writes")?;
     let share = range(rows.iter().filter_map(|row| share_of(row, "members")), whole_percent)?;
-    let names = list(&distinct(rows.iter().map(|row| row.variant.clone())));
+    let names = list(&rows.iter().map(|row| row.variant.clone()).unique().collect_vec());
     Some(format!(
         "{share} of the bandwidth of {names} is push/pull, which resends the last {writes}; that history \
          is the application's choice, not the protocol's"
@@ -88,7 +90,7 @@ fn handshakes(rows: &[&Row]) -> Option<String> {
         Some((row, share_of(row, "quic-handshake").filter(|share| *share > COSTLY_HANDSHAKES_FRACTION)?))
     });
     let share = range(costly.clone().map(|(_, share)| share), whole_percent)?;
-    let names = list(&distinct(costly.map(|(row, _)| row.variant.clone())));
+    let names = list(&costly.map(|(row, _)| row.variant.clone()).unique().collect_vec());
     Some(format!("{share} of the bandwidth of {names} is QUIC handshakes"))
 }
 
@@ -103,7 +105,7 @@ fn whole_percent(fraction: f64) -> String {
 
 fn zstd_savings(rows: &[&Row]) -> Option<String> {
     let saved = rows.iter().filter_map(|row| row.metrics.exact(metric::ZSTD_SAVED));
-    let percentages = distinct(saved.map(|fraction| (100.0 * fraction).round() as i64));
+    let percentages = saved.map(|fraction| (100.0 * fraction).round() as i64).unique().collect_vec();
     let limit = if percentages.len() > 1 { "up to " } else { "" };
     Some(format!("zstd saves {limit}{}%", percentages.iter().max()?))
 }
@@ -154,33 +156,33 @@ fn cluster_facts(clusters: &[&Conditions], strategy: Option<&str>, savings: Opti
     if clusters.is_empty() {
         return Vec::new();
     }
-    let kinds = distinct(clusters.iter().copied().map(kind_of_nodes)).into_iter().filter_map(|kind| {
+    let mut kinds = clusters.iter().copied().map(kind_of_nodes).unique().filter_map(|kind| {
         nodes(&Vec::from_iter(clusters.iter().copied().filter(|cluster| kind_of_nodes(cluster) == kind)))
     });
-    let programs = distinct(clusters.iter().filter_map(|cluster| cluster.program.clone()));
-    let models = distinct(clusters.iter().filter_map(|cluster| cluster.model_of.clone()));
+    let programs = clusters.iter().filter_map(|cluster| cluster.program.clone()).unique().collect_vec();
+    let models = clusters.iter().filter_map(|cluster| cluster.model_of.clone()).unique().collect_vec();
 
     let mut facts = vec![
-        Fact::new("cluster", kinds.collect::<Vec<_>>().join("; ")),
+        Fact::new("cluster", kinds.join("; ")),
         Fact::new("network", network(clusters)),
         Fact::new("workload", workload(clusters, savings)),
         Fact::new("gossip", gossip(clusters, strategy)),
         Fact::new("values", value_files(clusters)),
-        Fact::new("trace", distinct(clusters.iter().copied().filter_map(trace)).join("; ")),
+        Fact::new("trace", clusters.iter().copied().filter_map(trace).unique().join("; ")),
         Fact::new("events", faults(clusters)),
         Fact::new("settings", common_settings(clusters.iter().map(|cluster| &cluster.settings))),
         Fact::new("program", programs.join(", ")),
         Fact::new("model of", models.join(", ")),
     ];
 
-    let caveats = distinct(clusters.iter().filter_map(|cluster| cluster.limitations.as_ref()));
+    let caveats = clusters.iter().filter_map(|cluster| cluster.limitations.as_ref()).unique().collect_vec();
     for &caveat in &caveats {
         // A row that combines two features has the limitations of both.
         if !caveats.iter().any(|&other| other != caveat && other.contains(caveat)) {
             facts.push(Fact::new("caveat", caveat));
         }
     }
-    let others = distinct(clusters.iter().flat_map(|cluster| &cluster.caveats));
+    let others = clusters.iter().flat_map(|cluster| &cluster.caveats).unique().collect_vec();
     facts.extend(others.into_iter().map(|text| Fact::new("caveat", text)));
     if clusters.iter().any(|cluster| cluster.is_nondeterministic) {
         facts.push(Fact::new("caveat", "the library isn't deterministic, so a rerun can give other figures"));
@@ -214,7 +216,7 @@ pub(super) fn brief(summary: &Summary) -> String {
     let stepped = clusters.iter().find(|cluster| !cluster.is_simulated() && !cluster.is_real_time());
     parts.extend(stepped.map(|cluster| kind_of_nodes(cluster)[1].to_owned()));
     let models = clusters.iter().filter_map(|cluster| cluster.model_of.as_ref());
-    parts.extend(distinct(models).iter().map(|original| format!("model of {original}")));
+    parts.extend(models.unique().map(|original| format!("model of {original}")));
     format!("{} {}.", setting(summary), capitalize(&parts.join("; ")))
 }
 
@@ -237,7 +239,7 @@ fn nodes(clusters: &[&Conditions]) -> Option<String> {
     text.extend(agents.map(|agents| format!(" on {agents}")));
     text.extend(state(clusters).map(|size| format!(" with {size} each")));
 
-    let fidelities = distinct(clusters.iter().filter_map(|cluster| cluster.fidelity.as_deref()));
+    let fidelities = clusters.iter().filter_map(|cluster| cluster.fidelity.as_deref()).unique().collect_vec();
     if fidelities.contains(&"quic") {
         text += &format!(", {} fidelity", fidelities.join(" or "));
     }
@@ -265,8 +267,10 @@ fn network(clusters: &[&Conditions]) -> String {
 
     let mut parts = Vec::new();
     let real_time = clusters.iter().filter(|cluster| cluster.is_real_time());
-    let real =
-        distinct(real_time.map(|cluster| if cluster.has_hosts() { "real network" } else { "loopback" }));
+    let real = real_time
+        .map(|cluster| if cluster.has_hosts() { "real network" } else { "loopback" })
+        .unique()
+        .collect_vec();
     parts.extend(real.iter().map(ToString::to_string));
     parts.extend(
         nonzero_range(networks.iter().map(|network| network.zones as f64), short_number)
@@ -305,13 +309,17 @@ fn workload(clusters: &[&Conditions], savings: Option<String>) -> String {
     parts.push(write_rate(clusters).unwrap_or_else(|| "no writes".to_owned()));
     parts.extend(counted(workloads.clone().filter_map(|workload| workload.writers), "writer", "writers"));
 
-    let kinds = distinct(workloads.clone().filter_map(|workload| match workload.values.as_str() {
-        "json" => Some("JSON values"),
-        "random" => Some("random values"),
-        "file" => Some("values from a file"),
-        "trace" => Some("recorded values"),
-        _ => None,
-    }));
+    let kinds = workloads
+        .clone()
+        .filter_map(|workload| match workload.values.as_str() {
+            "json" => Some("JSON values"),
+            "random" => Some("random values"),
+            "file" => Some("values from a file"),
+            "trace" => Some("recorded values"),
+            _ => None,
+        })
+        .unique()
+        .collect_vec();
     if !kinds.is_empty() {
         let size = range(workloads.clone().filter_map(|workload| workload.write_bytes), bytes);
         parts.push(size.map(|size| size + " ").unwrap_or_default() + &kinds.join(" or "));
@@ -376,7 +384,7 @@ fn value_files(clusters: &[&Conditions]) -> String {
         let size = bytes(file.mean_bytes);
         format!("{count} read, mean size {size}, compression ratio {:.1}× (zstd)", file.compression_ratio)
     });
-    distinct(descriptions).join("; ")
+    descriptions.unique().join("; ")
 }
 
 fn trace(cluster: &Conditions) -> Option<String> {
@@ -388,9 +396,9 @@ fn trace(cluster: &Conditions) -> Option<String> {
         (trace.membership_events, "membership event"),
         (trace.skipped_deletes, "ineffective delete"),
     ];
-    let counts =
+    let mut counts =
         counts.into_iter().filter_map(|(count, noun)| counted(iter::once(count), noun, &format!("{noun}s")));
-    let mut text = Vec::from_iter(counts).join(", ");
+    let mut text = counts.join(", ");
     if trace.seconds > 0.0 {
         text += &format!(" in {}", time(trace.seconds));
     }
@@ -421,7 +429,7 @@ fn trace(cluster: &Conditions) -> Option<String> {
 
 fn faults(clusters: &[&Conditions]) -> String {
     let mut parts = Vec::new();
-    for kind in distinct(clusters.iter().flat_map(|cluster| cluster.faults.keys())) {
+    for kind in clusters.iter().flat_map(|cluster| cluster.faults.keys()).unique().collect_vec() {
         let counts = clusters.iter().map(|cluster| cluster.faults.get(kind).copied().unwrap_or(0));
         parts.push(
             counted(counts, "node", "nodes")

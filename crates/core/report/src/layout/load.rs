@@ -1,8 +1,9 @@
 //! The tables of a load test.
 
+use itertools::Itertools;
 use rumormill_results::{
-    LimitCause, Row, Status, Summary,
-    format::{bytes, distinct, time, write_rate, writes_per_second},
+    GrowingState, LimitCause, Row, Status, Summary,
+    format::{bytes, time, write_rate, writes_per_second},
     metric, units,
 };
 
@@ -142,7 +143,7 @@ pub(super) fn state_rule(summary: &Summary) -> Option<String> {
 
     let capped = (0..tests.len()).filter_map(|index| summary.capped_state(index));
     let keys = range(capped.clone().map(|state| state.keys_max as f64), |keys| units::count(keys as u64));
-    if let Some((keys, rate)) = keys.zip(range(capped.map(|state| state.capped_rate()), write_rate)) {
+    if let Some((keys, rate)) = keys.zip(range(capped.map(GrowingState::capped_rate), write_rate)) {
         text += &format!("; capped at {keys} keys above {rate} writes/s");
     }
     Some(text)
@@ -155,5 +156,5 @@ pub(super) fn criteria(summary: &Summary) -> String {
         format!("{} ≤ {}{origin}", metric::CONVERGENCE_P99, time(limit))
     });
     let own = summary.load_tests().iter().flat_map(|test| test.step_thresholds.iter().cloned());
-    distinct(limits.chain(own).chain(["no backlog grows".to_owned()])).join(", ")
+    limits.chain(own).chain(["no backlog grows".to_owned()]).unique().join(", ")
 }

@@ -1,6 +1,7 @@
 //! The table of a comparison or a sweep, with one line per row.
 
-use rumormill_results::{Conditions, Metric, Point, Row, Status, Summary, format::distinct, metric};
+use itertools::Itertools;
+use rumormill_results::{Conditions, Metric, Point, Row, Status, Summary, metric};
 
 use super::{Cell, Priority, Table, Tone, with_warning_markers};
 use crate::{Answer, MAIN_HISTOGRAMS, format::ratio};
@@ -28,7 +29,8 @@ impl Table {
         let fidelities = rows.iter().map(|(.., cluster)| (*cluster)?.fidelity.clone()).collect();
         let implied: [(_, Vec<_>); 2] = [("on", backends), ("fidelity", fidelities)];
         for (key, cells) in implied {
-            if distinct(cells.iter().flatten()).len() > 1 && parameters.iter().all(|swept| swept.key != key) {
+            if cells.iter().flatten().unique().count() > 1 && parameters.iter().all(|swept| swept.key != key)
+            {
                 table.ranked_column(Priority::High, ["", key], cells);
             }
         }
@@ -42,7 +44,7 @@ pub(crate) fn full_table(answer: &Answer<'_>) -> Table {
     if let Some(median) = metrics.iter().position(|metric| *metric == metric::CONVERGENCE) {
         metrics.insert(median + 1, metric::CONVERGENCE_P99);
     }
-    table(answer, &Vec::from_iter(&answer.summary.rows), &distinct(metrics))
+    table(answer, &Vec::from_iter(&answer.summary.rows), &metrics.into_iter().unique().collect_vec())
 }
 
 pub(crate) fn table(answer: &Answer<'_>, rows: &[&Row], metrics: &[Metric]) -> Table {

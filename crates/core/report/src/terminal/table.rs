@@ -1,5 +1,6 @@
 //! Terminal tables, which shed their least important parts until they fit.
 
+use itertools::Itertools;
 use rumormill_results::text::{paragraph, width};
 
 use super::{Palette, pad, paint};
@@ -77,8 +78,8 @@ fn remove_column(table: &mut Table, column: usize) -> String {
 /// Unlike prose, a label may break within a word.
 fn wrap_label(label: &str, room: usize) -> String {
     let words = label.split(' ').map(|word| Vec::from_iter(word.chars()));
-    let pieces = words.flat_map(|word| Vec::from_iter(word.chunks(room).map(String::from_iter)));
-    paragraph(room, "", &Vec::from_iter(pieces).join(" "))
+    let mut pieces = words.flat_map(|word| Vec::from_iter(word.chunks(room).map(String::from_iter)));
+    paragraph(room, "", &pieces.join(" "))
 }
 
 struct Drawn {

@@ -1,7 +1,8 @@
 //! The charts of synthetic comparisons and sweeps.
 
+use itertools::Itertools;
 use rumormill_report::chart::Plot;
-use rumormill_results::{Run, SeriesInterval, TimeSeries, format::distinct, metric};
+use rumormill_results::{Run, SeriesInterval, TimeSeries, metric};
 
 use crate::support::{Synthetic, file, named, report, run, saturated};
 
@@ -212,7 +213,7 @@ fn a_strategy_keeps_its_color_in_any_company() {
         colors(&["full", "digest", "delta", "delta-push", "delta-tree", "rumor", "merkle", "iblt"]);
     let mixed = colors(&["delta", "mine", "serf", "yours"]);
     assert_eq!(mixed[0], strategies[2]);
-    assert_eq!(distinct([strategies, mixed].concat()).len(), 11);
+    assert_eq!([strategies, mixed].concat().into_iter().unique().count(), 11);
 }
 
 #[test]

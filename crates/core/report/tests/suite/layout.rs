@@ -1,5 +1,6 @@
 //! Which metrics the terminal shows for synthetic runs, and how it marks them.
 
+use itertools::Itertools;
 use rumormill_report::Detail;
 use rumormill_results::{Difference, FaultReport, FleetResult, NotChecked, Run, metric};
 use rumormill_scenario::FaultKind;
@@ -174,7 +175,7 @@ fn differences_between_backends_are_shown_with_their_tolerances() {
         let mut builder = collect(&[run("sim", 2_020.0), local]);
         builder.add_differences(&differences);
         let text = render(&builder.report(), Detail::AllMetrics);
-        text.split("\n\n").filter(|part| part.contains("sim vs. local")).collect::<Vec<_>>().join("\n")
+        text.split("\n\n").filter(|part| part.contains("sim vs. local")).join("\n")
     };
 
     let text = table(run("local", 2_000.0));

@@ -1,5 +1,6 @@
 //! A row of the metric table is all that it takes to appear in every output.
 
+use itertools::Itertools;
 use rumormill_diff::{ComparedPoint, Comparison, Criteria, Sides};
 use rumormill_report::Detail;
 use rumormill_results::{Invocation, Metric, Report};
@@ -13,7 +14,7 @@ fn each_metric_appears_in_all_tables_and_files_of_its_level() {
             .with(|run| run.metrics = Metric::all().map(|metric| (metric, number.into())).collect())
     });
     let report = Report::from(runs[0].clone());
-    let terminal = render(&report, Detail::AllMetrics).split_whitespace().collect::<Vec<_>>().join(" ");
+    let terminal = render(&report, Detail::AllMetrics).split_whitespace().join(" ");
     let [page, prometheus, tables @ ..] =
         ["report.html", "metrics.prom", "summary.csv", "runs.csv"].map(|name| file(&report, name));
 

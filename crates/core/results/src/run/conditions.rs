@@ -2,14 +2,15 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
+use itertools::Itertools;
 use rumormill_protocol::{settings::KeyUnit, subject::History};
 use rumormill_scenario::{
-    BackendKind, Boot, Case, Clock, DeclaredProtocol, FaultKind, PlannedFault, Scenario, Setting, Trace, key,
-    node_unit,
+    BackendKind, Boot, Case, Clock, DeclaredProtocol, FaultKind, NetworkPath, PlannedFault, Scenario,
+    Setting, Trace, key, node_unit,
 };
 use serde::{Deserialize, Serialize};
 
-use crate::{format::distinct, redact_setting};
+use crate::redact_setting;
 
 /// The prefixes of settings that can appear in [`Conditions::settings`].
 const LISTED: [&str; 5] = ["cluster.", "group ", "network.", "node.", "workload."];
@@ -377,13 +378,15 @@ impl Network {
             down.push(downlink.bits_per_second);
         }
 
+        let values =
+            |of: fn(&NetworkPath) -> f64| links.iter().map(of).unique_by(|value| value.to_bits()).collect();
         Self {
             zones: zones as u64,
-            latency_seconds: distinct(links.iter().map(|link| link.latency.as_secs_f64())),
-            jitter_seconds: distinct(links.iter().map(|link| link.jitter.as_secs_f64())),
-            loss: distinct(links.iter().map(|link| link.loss)),
-            up_bits_per_second: distinct(up),
-            down_bits_per_second: distinct(down),
+            latency_seconds: values(|link| link.latency.as_secs_f64()),
+            jitter_seconds: values(|link| link.jitter.as_secs_f64()),
+            loss: values(|link| link.loss),
+            up_bits_per_second: up.into_iter().unique().collect_vec(),
+            down_bits_per_second: down.into_iter().unique().collect_vec(),
         }
     }
 }

@@ -1,5 +1,6 @@
 //! The parameters of a sweep: scenario keys that have a list of values.
 
+use itertools::Itertools;
 use rumormill_protocol::{parse_duration, settings::KeyUnit};
 use rumormill_scenario::{Rate, fixed_unit};
 
@@ -138,10 +139,10 @@ impl Parameter {
     /// The display name, such as `packet loss`.
     pub fn noun(&self) -> String {
         let known = NOUNS.iter().find(|(key, _)| *key == self.key);
-        let words = last_key_segment(&self.key)
+        let mut words = last_key_segment(&self.key)
             .split('_')
             .map(|word| if word == "mult" { "multiplier" } else { word });
-        known.map_or_else(|| Vec::from_iter(words).join(" "), |(_, noun)| (*noun).to_owned())
+        known.map_or_else(|| words.join(" "), |(_, noun)| (*noun).to_owned())
     }
 
     /// The axis title.

@@ -2,13 +2,14 @@
 
 use std::{collections::BTreeMap, fmt};
 
+use itertools::Itertools;
 use rumormill_protocol::Error;
 use rumormill_scenario::{Matrix, Setting};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::{Quantity, last_key_segment, redact_setting};
-use crate::{Selector, Unit, format::distinct};
+use crate::{Selector, Unit};
 
 /// The value of each swept scenario key. It is empty outside a sweep.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -37,7 +38,7 @@ impl Point {
                 return value.clone();
             }
             let pairs = matrix.points.iter().flatten();
-            let list = distinct(pairs.filter(|(other, _)| other == key).map(|(_, value)| value));
+            let list = pairs.filter(|(other, _)| other == key).map(|(_, value)| value).unique().collect_vec();
             format!("#{}", 1 + list.iter().take_while(|other| **other != value).count())
         };
 

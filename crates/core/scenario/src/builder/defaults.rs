@@ -46,8 +46,8 @@ impl ScenarioBuilder {
         }
     }
 
-    /// Lets a warm-up that no layer sets grow from `shortest` until the traffic of writes is steady.
-    pub const fn adapt_warm_up(&mut self, shortest: Duration) {
+    /// Sets the length from which the default warm-up grows.
+    pub const fn set_shortest_warm_up(&mut self, shortest: Duration) {
         self.shortest_warm_up = Some(shortest);
     }
 
@@ -56,12 +56,13 @@ impl ScenarioBuilder {
         self.get(key::WARM_UP.path).is_some() || self.trace().is_some_and(Trace::is_workload)
     }
 
+    /// The warm-up that the subject needs. Unless a layer sets it, it lasts until the traffic of writes is steady.
     pub(super) fn warm_up(&self, scenario: &Scenario) -> Duration {
         // Whatever is compared with a slow starter waits as long, to keep the comparison fair.
         let idle = self.subjects().into_iter().filter_map(|subject| subject.warm_up.idle);
         let idle = idle.map(|estimate| estimate.warm_up(scenario.cluster.nodes, 0.0));
         let shortest = idle.fold(scenario.phases.warm_up, Duration::max);
-        if self.sets_warm_up() || self.shortest_warm_up.is_none() {
+        if self.sets_warm_up() {
             return shortest;
         }
 

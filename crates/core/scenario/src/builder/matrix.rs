@@ -2,6 +2,7 @@
 
 pub(super) mod axis;
 
+use itertools::Itertools;
 use rumormill_protocol::{Error, SubjectKind};
 use toml::{Table, Value};
 
@@ -75,7 +76,7 @@ impl ScenarioBuilder {
         let lengths = self.expanded_axes.iter().map(|axis| axis.values.len());
         let count = lengths.clone().fold(1, usize::saturating_mul);
         if count > Matrix::MAX_CASES {
-            let product = Vec::from_iter(lengths.map(|length| length.to_string())).join(" × ");
+            let product = lengths.map(|length| length.to_string()).join(" × ");
             let problem = format!("expands to {product} cases (the maximum is {})", Matrix::MAX_CASES);
             return Err(Error::conflict("matrix", problem, "sweep fewer values"));
         }
@@ -154,11 +155,11 @@ fn has_key(protocol: &DeclaredProtocol, key: &str) -> bool {
 fn at_point(point: &[(String, String)], error: Error) -> Error {
     // An error that depends on the variant names it, unless it is about a setting of that protocol.
     let is_setting = error.key.as_deref().and_then(catalog::node_setting).is_some();
-    let pairs = point
+    let mut pairs = point
         .iter()
         .filter(|(key, _)| key != SYNC && (key != PROTOCOL || is_setting))
         .map(|(key, value)| format!("{key}={value}"));
-    let point = Vec::from_iter(pairs).join(", ");
+    let point = pairs.join(", ");
     if point.is_empty() { error } else { error.context(format!("at sweep point {point}")) }
 }
 

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use itertools::Itertools;
 use rumormill_protocol::{Error, MAX_ZONES};
 use toml::{Table, Value};
 
@@ -309,7 +310,7 @@ fn table<const N: usize>(pairs: [(&str, Value); N]) -> Table {
 /// Sanitizes a region name, so `US East (Ohio)` becomes `US-East-Ohio`.
 fn to_zone_name(name: &str) -> String {
     let words = name.split(|letter: char| !letter.is_ascii_alphanumeric() && !"._-".contains(letter));
-    words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join("-")
+    words.filter(|word| !word.is_empty()).join("-")
 }
 
 #[cfg(test)]

@@ -16,7 +16,7 @@ impl ScenarioBuilder {
     /// If an earlier layer requires a file with a different hash.
     pub fn set_values(&mut self, file: ValueFile) -> Result<(), Error> {
         if let Some(named) = self.values().file().filter(|named| named.sha256() != file.sha256()) {
-            return Err(other_file_error(KEY, &named.sha256(), &file.sha256()));
+            return Err(other_file_error(KEY, named.sha256(), file.sha256()));
         }
 
         self.set_value(KEY, Values::write(Values::File(file.clone())))?;

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use itertools::Itertools;
 use rumormill_protocol::settings::schema_of;
 use schemars::{
     Schema,
@@ -41,7 +42,7 @@ pub fn json_schema(protocols: &Protocols) -> Json {
 fn axis_pattern(protocols: &Protocols) -> String {
     let keys = super::keys(protocols);
     let names: BTreeSet<_> = keys.iter().flat_map(|key| key.path.split('.')).collect();
-    format!(r"^(({}|[0-9]+)(\.|$))+$", Vec::from_iter(names).join("|"))
+    format!(r"^(({}|[0-9]+)(\.|$))+$", names.iter().join("|"))
 }
 
 /// Rejects unknown keys, and drops the defaults that TOML can't express or that only repeat others.

@@ -76,6 +76,7 @@ impl ConnectionPool {
                     dial.retry_at = now;
                 }
             }
+            _ => {}
         }
     }
 

@@ -146,12 +146,7 @@ fn a_coordinator_that_joins_later_finds_its_members_through_seeds() {
     let mut world = World::<Central>::warm(4, &config, 1);
     world.nodes.push(Some(Central::new(
         &config,
-        &rumormill_protocol::StartParams {
-            me: NodeId(4),
-            address: crate::world::contact(4).address,
-            generation: 0,
-            seed: 9,
-        },
+        &rumormill_protocol::StartParams::new(NodeId(4), crate::world::contact(4).address, 0, 9),
         world.now,
     )));
 

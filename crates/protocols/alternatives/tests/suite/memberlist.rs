@@ -358,7 +358,7 @@ fn missed_probe_ticks_are_coalesced() {
     let warm = Arc::new(WarmBoot::new((0..4).map(contact).collect(), Vec::new()));
     let mut nodes = [0, 1, 2, 3].map(|number| {
         let me = contact(number);
-        let start = StartParams { me: me.id, address: me.address, generation: 0, seed: 1 };
+        let start = StartParams::new(me.id, me.address, 0, 1);
         let mut node = Memberlist::new(&MemberlistConfig::default(), &start, Time::ZERO);
         node.handle_command(Time::ZERO, Command::WarmBoot(Arc::clone(&warm)));
         node

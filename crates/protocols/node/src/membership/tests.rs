@@ -30,7 +30,7 @@ impl Script {
         let config = Config { peers: Peers::Uniform, lifeguard: Lifeguard::OFF, ..Config::default() };
         let address = ([127, 0, 0, 1], 1).into();
         let contacts = (0..10).map(|number| Contact { id: NodeId(number), address }).collect();
-        let start = StartParams { me: ME, address, generation: 0, seed: 1 };
+        let start = StartParams::new(ME, address, 0, 1);
         let mut cx = Context::new(&Arc::new(config), &start, Time::ZERO);
         cx.members.load(Arc::new(WarmBootState::new(&Arc::new(WarmBoot::new(contacts, Vec::new())))));
         cx.lifecycle = NodeLifecycle::Running;

@@ -34,7 +34,7 @@ impl Node {
         let address = ([127, 0, 0, 1], 1).into();
         let contacts = (0..NODES).map(|number| Contact { id: NodeId(number), address }).collect();
         let config = Arc::new(Config::from(strategy));
-        let start = StartParams { me: NodeId(number), address, generation: 0, seed: u64::from(number) };
+        let start = StartParams::new(NodeId(number), address, 0, u64::from(number));
 
         let mut cx = Context::new(&config, &start, Time::ZERO);
         cx.members.load(Arc::new(WarmBootState::new(&Arc::new(WarmBoot::new(contacts, Vec::new())))));

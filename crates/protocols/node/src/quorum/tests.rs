@@ -27,12 +27,7 @@ fn at_most_one_leader_under_message_loss() {
         let config = Arc::new(Config { election, peers: Peers::Uniform, ..Config::default() });
         let mut nodes: Vec<(Context, Quorum)> = (0..NODES)
             .map(|number| {
-                let start = StartParams {
-                    me: NodeId(number),
-                    address,
-                    generation: 0,
-                    seed: seed * 100 + u64::from(number),
-                };
+                let start = StartParams::new(NodeId(number), address, 0, seed * 100 + u64::from(number));
                 let mut cx = Context::new(&config, &start, Time::ZERO);
                 cx.members.load(Arc::clone(&boot));
                 cx.lifecycle = NodeLifecycle::Running;

@@ -53,7 +53,7 @@ impl Rig {
             rotate_every: Duration::from_secs(20),
             ..strategy
         };
-        let start = StartParams { me: NodeId(0), address: contact(0).address, generation: 0, seed: 7 };
+        let start = StartParams::new(NodeId(0), contact(0).address, 0, 7);
         let mut rig = Self {
             node: Node::new(&Arc::new(config), &start, Time::ZERO),
             now: Time::ZERO,

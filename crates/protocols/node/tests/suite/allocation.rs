@@ -75,7 +75,7 @@ proptest! {
 /// Returns an idle node that has learned of `count` members from a peer's table.
 fn learned(count: u32, status: Status) -> Node {
     let address = |number: u32| SocketAddr::from((number.to_be_bytes(), 7_946));
-    let start = StartParams { me: NodeId(0), address: address(0), generation: 0, seed: 1 };
+    let start = StartParams::new(NodeId(0), address(0), 0, 1);
     let mut node = Node::new(&Arc::default(), &start, Time::ZERO);
     let seeds = vec![Contact { id: NodeId(1), address: address(1) }];
     node.handle_command(Time::ZERO, Command::Join { seeds });

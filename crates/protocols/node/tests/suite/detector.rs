@@ -22,7 +22,7 @@ impl Script {
     /// Creates a node connected to `REPORTER` and `SUSPECT`. Its timers only fire in `run_until`.
     fn new(members: u32) -> Self {
         let config = Config { lifeguard: Lifeguard { probe: false, ..Lifeguard::ALL }, ..Config::default() };
-        let start = StartParams { me: ME, address: contact(0).address, generation: 0, seed: 7 };
+        let start = StartParams::new(ME, contact(0).address, 0, 7);
         let mut node = Node::new(&Arc::new(config), &start, Time::ZERO);
         let warm = WarmBoot::new((0..members).map(contact).collect(), Vec::new());
         node.handle_command(Time::ZERO, Command::WarmBoot(Arc::new(warm)));

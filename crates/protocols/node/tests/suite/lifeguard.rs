@@ -24,7 +24,7 @@ fn node(lifeguard: Lifeguard) -> Node {
 }
 
 fn node_of(config: Config) -> Node {
-    let start = StartParams { me: ME, address: contact(0).address, generation: 0, seed: 7 };
+    let start = StartParams::new(ME, contact(0).address, 0, 7);
     let mut node = Node::new(&Arc::new(config), &start, Time::ZERO);
     let warm = WarmBoot::new((0..8).map(contact).collect(), Vec::new());
     node.handle_command(Time::ZERO, Command::WarmBoot(Arc::new(warm)));

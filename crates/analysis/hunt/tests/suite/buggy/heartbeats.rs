@@ -119,7 +119,7 @@ impl Protocol for Heartbeats {
                 let rejection = RejectReason::Unsupported;
                 self.outputs.push_back(Output::Event(Event::Rejected { request_id, rejection }));
             }
-            Command::Propose { .. } => {}
+            _ => {}
         }
     }
 

@@ -1,8 +1,9 @@
 //! Sentences about load tests.
 
+use itertools::Itertools;
 use rumormill_results::{
     Bottleneck, LimitCause, LoadResult, Row, Summary,
-    format::{bits, distinct, time, write_rate, writes_per_second},
+    format::{bits, time, write_rate, writes_per_second},
     metric,
     text::list,
 };
@@ -61,7 +62,7 @@ fn link_rate(summary: &Summary) -> Option<String> {
         let downlinks = network.down_bits_per_second.iter().filter(|rate| rate.is_some());
         network.up_bits_per_second.iter().chain(downlinks)
     });
-    if let [Some(rate)] = distinct(rates)[..] { Some(bits(*rate as f64)) } else { None }
+    if let [Some(rate)] = rates.unique().collect_vec()[..] { Some(bits(*rate as f64)) } else { None }
 }
 
 /// `delta gossip sustains 600 writes/s, and full-state gossip 4`.

@@ -1,8 +1,9 @@
 //! Sentences about failed thresholds and unhealthy rows.
 
+use itertools::Itertools;
 use rumormill_results::{
     Check, Row, Status, Summary, Threshold, ThresholdResult, Unit,
-    format::{bits, distinct, pluralize, write_rate},
+    format::{bits, pluralize, write_rate},
     metric,
     text::{capitalize, list},
     units,
@@ -154,7 +155,7 @@ pub(super) fn trouble(summary: &Summary, &Trouble { metric, ref rows }: &Trouble
 }
 
 fn names(summary: &Summary, rows: &[&Row]) -> String {
-    let variants = distinct(rows.iter().map(|row| row.variant.clone()));
+    let variants = rows.iter().map(|row| row.variant.clone()).unique().collect_vec();
     let all_of_variants = summary.rows.iter().filter(|row| variants.contains(&row.variant)).count();
     match rows.len() {
         _ if summary.is_load_test() => format!("In the steps that passed, {}", list(&variants)),

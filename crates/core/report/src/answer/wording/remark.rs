@@ -1,5 +1,6 @@
 //! The line below the title.
 
+use itertools::Itertools;
 use rumormill_results::{Row, format::write_rate, metric, units};
 
 use super::{
@@ -15,7 +16,7 @@ const NOTICEABLE_FRACTION: f64 = 0.05;
 impl Answer<'_> {
     /// A sentence or two that put the title in perspective. May be empty.
     pub(crate) fn remark(&self) -> String {
-        Vec::from_iter(self.context().into_iter().chain(self.superseded())).join(" ")
+        self.context().into_iter().chain(self.superseded()).join(" ")
     }
 
     fn context(&self) -> Option<String> {

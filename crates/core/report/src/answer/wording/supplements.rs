@@ -1,8 +1,9 @@
 //! The sentences that follow a finding.
 
+use itertools::Itertools;
 use rumormill_results::{
     Conditions, Metric, Parameter, RatioMetric, Summary,
-    format::{distinct, time},
+    format::time,
     metric,
     text::{capitalize, list},
 };
@@ -66,20 +67,20 @@ fn timing(summary: &Summary, extremes @ [low, high]: &[Figure<'_>; 2]) -> String
 
 fn winners(axis: &Parameter, figures: &[Figure<'_>]) -> String {
     let noun = figures[0].metric.noun();
-    let variants = distinct(figures.iter().map(|figure| &figure.row.variant));
+    let variants = figures.iter().map(|figure| &figure.row.variant).unique().collect_vec();
     if let [only] = variants[..]
         && figures.len() == axis.values.len()
     {
         return format!("{only} has the lowest {noun} throughout");
     }
 
-    let wins = variants.iter().map(|&variant| {
+    let mut wins = variants.iter().map(|&variant| {
         let own = figures.iter().filter(|figure| figure.row.variant == *variant);
         let labels: Vec<_> = own.map(|figure| axis.label(&figure.row.point.value(&axis.key))).collect();
         format!("for {variant} at {}", axis_values(axis, &list(&labels)))
     });
     let rest = if figures.len() < axis.values.len() { ", with no clear winner elsewhere" } else { "" };
-    capitalize(&format!("{noun} is lowest {}{rest}", Vec::from_iter(wins).join(", and ")))
+    capitalize(&format!("{noun} is lowest {}{rest}", wins.join(", and ")))
 }
 
 /// What a trace leaves out of a ratio of traffic.

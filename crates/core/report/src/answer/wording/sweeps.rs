@@ -1,8 +1,9 @@
 //! Sentences about what a parameter changes.
 
+use itertools::Itertools;
 use rumormill_results::{
     Conditions, Metric, Parameter, Row, Summary,
-    format::{distinct, percent},
+    format::percent,
     text::{capitalize, list},
     units,
 };
@@ -29,7 +30,7 @@ pub(super) fn ratio_trend(summary: &Summary, axis: &Parameter, [first, last]: [&
     Some(format!(
         "{course}{}, full-state gossip sends {} as much as delta gossip{}",
         settings(first, &other_parameters(summary, axis)),
-        distinct([first.relative?, last.relative?].map(ratio)).join(" to "),
+        [first.relative?, last.relative?].map(ratio).into_iter().unique().join(" to "),
         purpose(summary)
     ))
 }
@@ -128,7 +129,7 @@ pub(super) fn no_effect(
 ) -> String {
     let parameters = summary.parameters();
     let factor = high.value.number / low.value.number;
-    let kinds = distinct(summary.conditions().into_iter().map(Conditions::is_simulated));
+    let kinds = summary.conditions().into_iter().map(Conditions::is_simulated).unique().collect_vec();
     if kinds.len() > 1 && parameters.iter().all(|axis| axis.key == key::ON.path) && factor <= STEADY_NOISE {
         let margin = percent((1e3 * (factor - 1.0)).ceil().max(1.0) / 1e3);
         return format!("Simulated and real nodes agree on {} within {margin}", low.metric.noun());
@@ -146,7 +147,7 @@ pub(super) fn no_effect(
 
 /// `bandwidth, convergence or detection`.
 pub(super) fn alternatives(metrics: &[Metric]) -> String {
-    let nouns = distinct(metrics.iter().map(|metric| metric.noun()));
+    let nouns = metrics.iter().map(|metric| metric.noun()).unique().collect_vec();
     match &nouns[..] {
         [first @ .., last] if !first.is_empty() => format!("{} or {last}", first.join(", ")),
         _ => nouns.concat(),

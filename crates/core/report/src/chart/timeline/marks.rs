@@ -1,6 +1,6 @@
 //! The phases, stages and faults on the timeline.
 
-use rumormill_results::{FaultReport, Phase, format::time, units};
+use rumormill_results::{FaultReport, Phase, format::pluralize, format::time};
 use rumormill_scenario::FaultKind;
 
 use super::{DrawnTrack, LEFT, TimeAxis, moment, start_seconds};
@@ -189,5 +189,5 @@ fn describe(fault: &FaultReport) -> ([f64; 2], String) {
 }
 
 fn nodes(count: u64) -> String {
-    format!("{} node{}", units::count(count), if count == 1 { "" } else { "s" })
+    pluralize(count, "node", "nodes")
 }

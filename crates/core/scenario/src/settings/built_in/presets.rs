@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use itertools::Itertools;
 use rumormill_protocol::Error;
 
 /// The `cluster.age` of all presets and of load tests.
@@ -50,7 +51,7 @@ pub(crate) fn text(name: &str) -> Result<&'static str, Error> {
     }
     let nearest = presets().min_by_key(|preset| strsim::osa_distance(name, preset));
     let nearest = nearest.expect("there are presets");
-    let presets = presets().collect::<Vec<_>>().join(", ");
+    let presets = presets().join(", ");
     Err(Error::input(format!("unknown preset `{}`", name.escape_debug()))
         .hint(format!("did you mean `{nearest}`? Available presets: {presets}")))
 }

@@ -216,7 +216,7 @@ fn spec_vectors_match_the_identities_and_hashes() {
     let boot = Arc::new(WarmBootState::new(&Arc::new(warm)));
     let mut store = NodeStore::default();
     store.load(Arc::clone(&boot));
-    let start = StartParams { me: NodeId(0), address: contact(0).address, generation: 0, seed: 1 };
+    let start = StartParams::new(NodeId(0), contact(0).address, 0, 1);
     let mut cx = Context::new(&Arc::new(Config::default()), &start, Time::ZERO);
     cx.members.load(boot);
     cx.summary.state = store.hash();

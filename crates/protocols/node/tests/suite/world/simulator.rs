@@ -109,7 +109,7 @@ impl<P: Protocol, O: Observer<P>> Simulator<P, O> {
 
     pub(crate) fn node(&self, me: NodeId, generation: u32) -> P {
         let seed = derive_seed(self.seed, RandomStream::Protocol, Some(me)) ^ u64::from(generation);
-        let start = StartParams { me, address: contact(me.0).address, generation, seed };
+        let start = StartParams::new(me, contact(me.0).address, generation, seed);
         P::new(&self.config, &start, self.now)
     }
 

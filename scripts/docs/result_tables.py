@@ -1,4 +1,4 @@
-"""Markdown tables of the results in bench-results/, which scripts/update-docs.py inserts into the pages."""
+"""Markdown tables of the results in bench-results/, which scripts/docs/update-docs.py inserts into the pages."""
 
 import csv
 import itertools
@@ -6,10 +6,13 @@ import json
 import pathlib
 import re
 import statistics
+import sys
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
 
 import criterion_data
 
-SAVED = pathlib.Path(__file__).resolve().parents[1] / "bench-results"
+SAVED = pathlib.Path(__file__).resolve().parents[2] / "bench-results"
 
 
 def read_json(name):

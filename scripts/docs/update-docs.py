@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Regenerates the tables, sample output, plots and reports that the book takes from bench-results/.
 
-    scripts/update-docs.py           rewrites them
-    scripts/update-docs.py --check   exits with code 1 if any of them is out of date
+    scripts/docs/update-docs.py           rewrites them
+    scripts/docs/update-docs.py --check   exits with code 1 if any of them is out of date
 
 A page marks a generated block with `<!-- generated: NAME [ARGUMENT...] -->` and `<!-- end -->`, where NAME is
 a key of BLOCKS. RUMORMILL names the program [target/release/rumormill].
@@ -21,7 +21,7 @@ import tempfile
 import optimizations
 import result_tables
 
-ROOT = pathlib.Path(__file__).resolve().parents[1]
+ROOT = pathlib.Path(__file__).resolve().parents[2]
 PROGRAM = ROOT / os.environ.get("RUMORMILL", "target/release/rumormill")
 PAGES = [
     *ROOT.glob("*.md"),
@@ -99,7 +99,7 @@ def main():
 
     for path in changed:
         if options.check:
-            print(f"{path.relative_to(ROOT)} is out of date. Run scripts/update-docs.py")
+            print(f"{path.relative_to(ROOT)} is out of date. Run scripts/docs/update-docs.py")
         else:
             path.write_text(files[path])
     return 1 if changed and options.check else 0

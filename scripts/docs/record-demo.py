@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Runs rumormill in a terminal, and prints the session as an animated SVG that plays at 8× speed.
 
-    scripts/record-demo.py target/release/rumormill compare > demo.svg
+    scripts/docs/record-demo.py target/release/rumormill compare > demo.svg
 
 Needs the Python package pyte. `scripts/regenerate-results.sh compare` records the README's demo and saves the
 result of the same run.

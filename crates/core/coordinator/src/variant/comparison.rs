@@ -2,11 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use itertools::Itertools;
 use rumormill_protocol::Error;
-use rumormill_results::{Severity::Warning, format::distinct, problem_if, units};
+use rumormill_results::{Severity::Warning, problem_if, units};
 use rumormill_scenario::Mode;
 
-use crate::{Progress, Variant, busy_fraction, workload::dictionary};
+use crate::{Progress, Registry, Variant, busy_fraction, workload::dictionary};
 
 /// Warn if other processes use more than this fraction of the CPU before the run.
 const BUSY_BEFORE_START_FRACTION: f64 = 0.25;
@@ -14,11 +15,23 @@ const BUSY_BEFORE_START_FRACTION: f64 = 0.25;
 /// What full-state gossip reaches with about 40,000 nodes of 1 kB.
 const SLOW_STATE_BYTES_PER_SECOND: f64 = 4e12;
 
-/// Checks that the variants could run on a machine that is large enough.
+/// Checks that the variants could run on a machine that is large enough, and warns about settings that have no
+/// effect, other than the `defaulted_keys`. Returns the [unused settings](Variant::unused_settings) of each.
 ///
 /// # Errors
 /// If one cannot run anywhere.
-pub fn check(variants: &[Variant]) -> Result<(), Error> {
+pub fn validate(
+    variants: &mut [Variant],
+    defaulted_keys: &[&str],
+    registry: &Registry,
+) -> Result<Vec<Vec<String>>, Error> {
+    check(variants)?;
+    let unused: Vec<_> = variants.iter().map(|variant| variant.unused_settings(registry)).collect();
+    add_unused_warnings(variants, &unused, defaulted_keys);
+    Ok(unused)
+}
+
+fn check(variants: &[Variant]) -> Result<(), Error> {
     for Variant { case, factory, point, .. } in variants {
         case.workload.values.require_content()?;
         case.check_support(variants.iter().map(|variant| &variant.case))
@@ -31,8 +44,9 @@ pub fn check(variants: &[Variant]) -> Result<(), Error> {
 
 /// Warns each variant about the keys that affect none at its point. `unused` has the
 /// [`unused_settings`](Variant::unused_settings) of each.
-pub fn add_unused_warnings(variants: &mut [Variant], unused: &[Vec<String>]) {
+fn add_unused_warnings(variants: &mut [Variant], unused: &[Vec<String>], defaulted_keys: &[&str]) {
     for (index, mut settings) in unused.iter().cloned().enumerate() {
+        settings.retain(|key| !defaulted_keys.contains(&key.as_str()));
         settings.retain(|key| {
             let mut all = variants.iter().zip(unused);
             all.all(|(other, keys)| keys.contains(key) || !variants[index].point.agrees_with(&other.point))
@@ -109,7 +123,7 @@ pub fn header(variants: &[Variant]) -> String {
         }
     }
     if !options.is_empty() {
-        header += &format!("# Measured with {}.\n", distinct(options).join(" "));
+        header += &format!("# Measured with {}.\n", options.iter().unique().join(" "));
     }
     header
 }

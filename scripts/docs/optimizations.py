@@ -1,4 +1,4 @@
-"""The chart and the tables of docs/results/optimizations.md, for scripts/update-docs.py."""
+"""The chart and the tables of docs/results/optimizations.md, for scripts/docs/update-docs.py."""
 
 from result_tables import bandwidth, summary_rows, table, versus
 
