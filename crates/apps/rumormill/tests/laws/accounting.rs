@@ -1,23 +1,23 @@
 //! Metrics and thresholds are consistent, even if the cluster never recovers.
 
 use proptest::{prelude::*, test_runner::TestCaseResult};
-use serde_json::Value;
+use rumormill_results::{Row, Statistic, Status, metric};
 
 use crate::{
     generator::{NETWORK, NODE, harsh_scenarios, scenarios},
-    program::{items, metric, metrics, run},
+    program::run,
     runner::{check, is_close},
 };
 
-pub(crate) fn bytes_add_up(row: &Value) -> TestCaseResult {
-    for (name, value) in metrics(row) {
-        prop_assert!(value >= 0.0, "{name} is {value}");
+pub(crate) fn bytes_add_up(row: &Row) -> TestCaseResult {
+    for (metric, value) in row.metrics.iter() {
+        prop_assert!(value.number >= 0.0, "{metric} is {}", value.number);
     }
 
-    let [wire, payload] =
-        ["bandwidth-mean", "payload"].map(|name| metric(row, name).expect("always measured"));
-    let by_type = metrics(row).filter(|(name, _)| name.starts_with("bandwidth-for-"));
-    let sum = by_type.map(|(_, bytes)| bytes).sum();
+    let [wire, payload] = [metric::BANDWIDTH, metric::PAYLOAD]
+        .map(|metric| row.metrics.number(metric).expect("always measured"));
+    let by_type = row.metrics.iter().filter(|(metric, _)| metric.message_type.is_some());
+    let sum = by_type.map(|(_, bytes)| bytes.number).sum();
     prop_assert!(is_close(sum, wire), "the message types add up to {sum} of {wire} B/s");
     prop_assert!(payload <= wire, "{payload} of {wire} B/s are payload");
     Ok(())
@@ -25,18 +25,18 @@ pub(crate) fn bytes_add_up(row: &Value) -> TestCaseResult {
 
 #[test]
 fn bytes_add_up_and_thresholds_see_every_error() {
-    let counts = ["false-positives", "undetected", "undelivered"];
-    let thresholds = format!("thresholds = {:?}", counts.map(|name| format!("{name} <= 0")));
+    let counts = [metric::FALSE_POSITIVES, metric::UNDETECTED, metric::UNDELIVERED];
+    let thresholds = format!("thresholds = {:?}", counts.map(|metric| format!("{metric} <= 0")));
 
     check("accounting", 6, harsh_scenarios().prop_map(|scenario| scenario.with(&thresholds)), |scenario| {
         let summary = run(scenario)?.summary();
-        let row = &summary["rows"][0];
-        prop_assert_eq!(items(&summary["thresholds"]).len(), counts.len());
-        for (name, threshold) in counts.iter().zip(items(&summary["thresholds"])) {
-            let count = metric(row, name);
+        let row = &summary.rows[0];
+        prop_assert_eq!(summary.thresholds.len(), counts.len());
+        for (metric, threshold) in counts.into_iter().zip(&summary.thresholds) {
+            let count = row.metrics.number(metric);
             // An invalid run never passes.
-            let is_valid = row["status"] != "INVALID";
-            prop_assert_eq!(&threshold["passed"], count == Some(0.0) && is_valid, "{} is {:?}", name, count);
+            let is_valid = row.status != Status::Invalid;
+            prop_assert_eq!(threshold.passed, count == Some(0.0) && is_valid, "{} is {:?}", metric, count);
         }
         bytes_add_up(row)
     });
@@ -53,24 +53,24 @@ fn making_a_result_worse_never_turns_fail_into_pass() {
     check("worse", 3, scenarios(fixed, &[&menu, NODE, NETWORK]), |scenario| {
         let row = run(scenario)?.row();
         let mut failing = Vec::new();
-        for name in [
-            "convergence-p50",
-            "convergence-p99",
-            "delivery-max",
-            "detection-p50",
-            "recovery",
-            "catch-up-p50",
+        for metric in [
+            metric::CONVERGENCE,
+            metric::CONVERGENCE_P99,
+            metric::DELIVERY.at(Statistic::Max),
+            metric::DETECTION,
+            metric::RECOVERY,
+            metric::CATCH_UP,
         ] {
-            let seconds = metric(&row, name).filter(|seconds| *seconds > 0.0);
-            failing.extend(seconds.map(|seconds| format!("{name} < {:.3}ms", 900.0 * seconds)));
+            let seconds = row.metrics.number(metric).filter(|seconds| *seconds > 0.0);
+            failing.extend(seconds.map(|seconds| format!("{metric} < {:.3}ms", 900.0 * seconds)));
         }
 
         let mut worse = scenario.with("phases.cool_down = '0s'");
         worse.set("thresholds", failing.clone());
         let summary = run(&worse)?.summary();
-        prop_assert_eq!(items(&summary["thresholds"]).len(), failing.len());
-        for threshold in items(&summary["thresholds"]) {
-            prop_assert_eq!(&threshold["passed"], false, "without a cool-down: {}", threshold);
+        prop_assert_eq!(summary.thresholds.len(), failing.len());
+        for threshold in &summary.thresholds {
+            prop_assert!(!threshold.passed, "without a cool-down: {:?}", threshold);
         }
         Ok(())
     });

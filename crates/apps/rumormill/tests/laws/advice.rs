@@ -4,11 +4,12 @@ use std::process::Command;
 
 use proptest::prelude::*;
 use regex_lite::Regex;
-use serde_json::Value;
+use rumormill_results::{Summary, metric};
 
 use crate::{
+    common::{Json, Warnings},
     generator::{Menu, scenarios},
-    program::{BINARY, items, metric, run, run_command, text},
+    program::{BINARY, run, run_command},
     runner::check,
     scenario::Scenario,
 };
@@ -104,15 +105,15 @@ fn every_key_and_flag_in_a_warning_is_accepted() {
     check("advice", 30, scenarios("", &[TROUBLE]), |scenario| {
         let keys =
             stdout_of(&["keys", "--json", "--protocol", scenario.text("protocol").expect("a protocol")]);
-        let keys: Value = serde_json::from_str(&keys)?;
+        let keys = Json::parse(keys);
 
         let summary = run(scenario)?.summary();
-        for warning in items(&summary["runs"]).iter().flat_map(|run| items(&run["warnings"])) {
-            for name in names.find_iter(text(&warning["text"])).map(|found| found.as_str()) {
-                let is_key = items(&keys).iter().any(|key| key["path"] == name);
+        for warning in summary.runs.iter().flat_map(|run| &run.warnings) {
+            for name in names.find_iter(&warning.text).map(|found| found.as_str()) {
+                let is_key = keys.items().iter().any(|key| key["path"] == name);
                 prop_assert!(
                     is_key || name.starts_with("--") && help.contains(&format!("{name} ")),
-                    "{warning}"
+                    "{warning:?}"
                 );
             }
         }
@@ -126,18 +127,18 @@ fn each_cause_gives_one_warning_whose_remedy_works() {
     let mut failures = Vec::new();
     for (settings, code, remedy) in ALARMS {
         let scenario = Scenario::parse(SMALL).with(settings);
-        let (summary, codes) = measure(&scenario, &[]);
-        if codes != [*code] {
-            failures.push(format!("{settings}: {}", summary["warnings"]));
+        let summary = measure(&scenario, &[]);
+        if summary.codes() != [*code] {
+            failures.push(format!("{settings}: {:?}", summary.warnings));
             continue;
         }
 
-        let advice = text(&summary["warnings"][0]["text"]);
+        let advice = &summary.warnings[0].text;
         let options = advice.split_once("Try ").map_or("", |(_, options)| options.trim_end_matches('.'));
         assert_ne!(options.is_empty(), remedy.is_empty(), "{advice}");
-        let (summary, codes) = measure(&scenario.with(remedy), &Vec::from_iter(options.split_whitespace()));
-        if !codes.is_empty() {
-            failures.push(format!("{settings}, after `{advice}`: {}", summary["warnings"]));
+        let summary = measure(&scenario.with(remedy), &Vec::from_iter(options.split_whitespace()));
+        if !summary.warnings.is_empty() {
+            failures.push(format!("{settings}, after `{advice}`: {:?}", summary.warnings));
         }
     }
     assert!(failures.is_empty(), "{}", failures.join("\n"));
@@ -158,8 +159,8 @@ fn healthy_runs_are_quiet() {
     ] {
         for seed in [1, 100] {
             let scenario = Scenario::parse(SMALL).with(&format!("{settings}; seed = {seed}"));
-            let (summary, codes) = measure(&scenario, &[]);
-            assert!(codes.is_empty(), "{scenario}{}", summary["warnings"]);
+            let summary = measure(&scenario, &[]);
+            assert!(summary.warnings.is_empty(), "{scenario}{:?}", summary.warnings);
         }
     }
 }
@@ -173,17 +174,14 @@ fn models_start_with_the_traffic_that_they_reach_in_time() {
         let warm = Scenario::parse(SMALL).with(settings).with("phases.measure = '2m'; repetitions = 1");
         let [warm, filled] =
             [warm.clone(), warm.with("cluster.age = '0s'; phases.warm_up = '8m'")].map(|scenario| {
-                metric(&measure(&scenario, &[]).0["rows"][0], "bandwidth-mean").expect("a bandwidth")
+                measure(&scenario, &[]).rows[0].metrics.number(metric::BANDWIDTH).expect("a bandwidth")
             });
         assert!((warm / filled - 1.0).abs() < 0.1, "{settings}: {warm} B/s at once, {filled} B/s in the end");
     }
 }
 
-/// The summary, and the codes of the warnings that it prints.
-fn measure(scenario: &Scenario, options: &[&str]) -> (Value, Vec<String>) {
-    let summary = run_command(scenario, &[&["run"], options].concat()).expect("a valid scenario").summary();
-    let codes = items(&summary["warnings"]).iter().map(|warning| text(&warning["code"]).to_owned()).collect();
-    (summary, codes)
+fn measure(scenario: &Scenario, options: &[&str]) -> Summary {
+    run_command(scenario, &[&["run"], options].concat()).expect("a valid scenario").summary()
 }
 
 fn stdout_of(arguments: &[&str]) -> String {

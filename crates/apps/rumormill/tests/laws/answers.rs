@@ -33,7 +33,7 @@ fn an_answer_quotes_its_rows_and_ranks_only_beyond_the_noise() {
 
     check("answers", 8, scenarios(fixed, &[&menu, NETWORK]), |scenario| {
         let outcome = run(scenario)?;
-        let summary: Summary = serde_json::from_value(outcome.summary())?;
+        let summary = outcome.summary();
         let answer = Answer::new(&summary);
         let title = answer.title();
         println!("{title}");

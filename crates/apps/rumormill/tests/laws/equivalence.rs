@@ -83,7 +83,7 @@ fn a_point_is_the_same_alone_in_a_sweep_and_resumed() {
     check("sweeps", 2, short_scenarios(), |scenario| {
         let expected = run(scenario)?.fingerprint();
         let swept = matches(&expected, run_command(scenario, &["run", "--nodes=6,8"]), "in a sweep")?;
-        let first_run = swept.summary()["runs"][0].take();
+        let first_run = swept.summary().runs.remove(0);
         let saved = swept.result(&first_run);
 
         let resumed = run_in(swept.dir, BINARY, scenario, &["run", "--nodes=5,6,8", "--resume"]);
@@ -109,7 +109,7 @@ fn the_library_gives_the_same_result_as_the_command() {
         let outcome = run_command(&Scenario::from_toml(text), &arguments).expect("a valid scenario");
 
         let hash = simulated.event_hash.expect("a simulation has a hash");
-        assert_eq!(outcome.summary()["runs"][0]["event_hash"], hash, "{preset} with {extra:?}");
+        assert_eq!(outcome.summary().runs[0].event_hash, Some(hash), "{preset} with {extra:?}");
     }
 }
 

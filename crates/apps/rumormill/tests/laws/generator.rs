@@ -6,7 +6,7 @@ use proptest::{collection::vec, option, prelude::*, sample::select};
 use toml::Value;
 
 use crate::{
-    program::{KEYS, names, text},
+    program::{KEYS, names},
     scenario::{Scenario, parse_value},
 };
 
@@ -226,7 +226,7 @@ fn the_menus_cover_every_key_of_the_network_the_workload_and_faults() {
     ];
     let menus = [NETWORK, SLOW_LINKS, WORKLOAD, FAULT, HARSH_FAULT].concat();
 
-    for path in KEYS.iter().map(|key| text(&key["path"])) {
+    for path in KEYS.iter().map(|key| key["path"].text()) {
         if let Some(("network" | "workload" | "fault", name)) = path.rsplit_once('.') {
             assert!(
                 exempt.contains(&name) || menus.iter().any(|(key, ..)| *key == path),

@@ -13,6 +13,8 @@
 mod accounting;
 mod advice;
 mod answers;
+#[path = "../common/mod.rs"]
+mod common;
 mod equivalence;
 mod generator;
 mod outcomes;

@@ -6,52 +6,57 @@ use std::collections::{BTreeMap, BTreeSet};
 use itertools::Itertools;
 use proptest::{prelude::*, test_runner::TestCaseResult};
 use regex_lite::Regex;
-use serde_json::Value;
+use rumormill_results::{Metric, Summary, metric};
 
-use crate::program::{Outcome, items, metric, text, warnings};
+use crate::{
+    common::{Json, Warnings},
+    program::{Outcome, warnings},
+};
 
 /// Each status and its exit code, from worst to best.
 const STATUSES: [(&str, i32); 4] = [("INVALID", 3), ("FAIL", 1), ("PASS", 0), ("OK", 0)];
 
 /// The metrics that tables show unless they are zero, and their headings.
-const HEADINGS: [(&str, &str); 10] = [
-    ("bandwidth-mean", "bandwidth sent per node"),
-    ("convergence-p50", "convergence p50"),
-    ("convergence-p99", "convergence p99"),
-    ("detection-p50", "detection p50"),
-    ("sustained", "sustained writes/s"),
-    ("undelivered", "undelivered writes"),
-    ("false-positives", "false positives"),
-    ("undetected", "undetected crashes"),
-    ("lost-keys", "lost keys"),
-    ("diverged", "diverged nodes"),
+const HEADINGS: [(Metric, &str); 10] = [
+    (metric::BANDWIDTH, "bandwidth sent per node"),
+    (metric::CONVERGENCE, "convergence p50"),
+    (metric::CONVERGENCE_P99, "convergence p99"),
+    (metric::DETECTION, "detection p50"),
+    (metric::SUSTAINED, "sustained writes/s"),
+    (metric::UNDELIVERED, "undelivered writes"),
+    (metric::FALSE_POSITIVES, "false positives"),
+    (metric::UNDETECTED, "undetected crashes"),
+    (metric::LOST_KEYS, "lost keys"),
+    (metric::DIVERGED, "diverged nodes"),
 ];
 
 /// Cells by heading.
 type Row = BTreeMap<String, String>;
 
-/// Compares a CSV file with the rows or runs of the summary.
-pub(crate) fn csv_matches(outcome: &Outcome, name: &str, entries: &[Value]) -> TestCaseResult {
+/// Compares a CSV file with a list in `summary.json`, which is `rows` or `runs`.
+pub(crate) fn csv_matches(outcome: &Outcome, name: &str, list: &str) -> TestCaseResult {
+    let summary = Json::parse(outcome.file("summary.json"));
+    let entries = summary[list].items();
     let lines = read_csv(outcome, name);
     prop_assert_eq!(lines.len(), entries.len());
 
     for (line, entry) in lines.iter().zip(entries) {
-        let inexact = [items(&entry["lower_bounds"]), items(&entry["invalid"])].concat();
-        for (column, _) in HEADINGS {
-            let is_exact = metric(entry, column).is_some() && !inexact.iter().any(|name| name == column);
-            prop_assert!(line.contains_key(column) || !is_exact, "{name} lacks {column}");
+        for (metric, _) in HEADINGS {
+            let is_exact = exact_number(entry, metric).is_some();
+            prop_assert!(line.contains_key(&metric.name()) || !is_exact, "{name} lacks {metric}");
         }
 
         for (column, cell) in line {
             match (column.as_str(), entry.get(column).or(entry["point"].get(column))) {
                 ("warnings", _) => {
-                    prop_assert_eq!(BTreeSet::from_iter(cell.split_whitespace()), warnings(entry));
+                    let codes: BTreeSet<_> = entry["warnings"].items().iter().map(code).collect();
+                    prop_assert_eq!(BTreeSet::from_iter(cell.split_whitespace()), codes);
                 }
-                ("variant" | "event_hash" | "status", Some(label)) => prop_assert_eq!(label, cell),
+                ("variant" | "event_hash" | "status", Some(label)) => prop_assert_eq!(label.text(), cell),
                 ("seed" | "cluster.nodes", Some(number)) => prop_assert_eq!(&number.to_string(), cell),
                 (_, Some(_)) => {}
                 _ => {
-                    let exact = metric(entry, column).filter(|_| !inexact.iter().any(|name| name == column));
+                    let exact = Metric::find(column).and_then(|metric| exact_number(entry, metric));
                     prop_assert_eq!(cell.parse().ok(), exact, "{} in {}", column, name);
                 }
             }
@@ -60,28 +65,48 @@ pub(crate) fn csv_matches(outcome: &Outcome, name: &str, entries: &[Value]) -> T
     Ok(())
 }
 
-pub(crate) fn outputs_agree(outcome: &Outcome, summary: &Value) -> TestCaseResult {
+/// A metric of a row or a run, unless it is missing, invalid or only a lower bound.
+fn exact_number(entry: &Json, metric: Metric) -> Option<f64> {
+    let name = metric.name();
+    // Empty lists are omitted.
+    let mut inexact =
+        ["lower_bounds", "invalid"].into_iter().filter_map(|list| entry.get(list)).flat_map(Json::items);
+    if inexact.any(|other| *other == name) {
+        return None;
+    }
+    entry["metrics"].get(&name).map(Json::number)
+}
+
+/// A run has whole warnings, and a row only their codes.
+fn code(warning: &Json) -> &str {
+    match warning {
+        Json::Object(_) => warning["code"].text(),
+        _ => warning.text(),
+    }
+}
+
+pub(crate) fn outputs_agree(outcome: &Outcome, summary: &Summary) -> TestCaseResult {
     let lines = main_rows(outcome, summary);
     let terminal = &outcome.stdout;
     let html = unescape(&outcome.file("report.html"));
     let markdown = unescape(&outcome.file("summary.md")).replace('\\', "");
     prop_assert!(terminal.lines().all(|line| line.chars().count() <= 80), "too wide:\n{terminal}");
 
+    let summary_status = summary.status.to_string();
     let worst = STATUSES.into_iter().find(|(status, _)| lines.iter().any(|line| line["status"] == *status));
-    prop_assert_eq!(Some((text(&summary["status"]), outcome.exit_code)), worst);
+    prop_assert_eq!(Some((summary_status.as_str(), outcome.exit_code)), worst);
     let all_codes: BTreeSet<_> = lines.iter().flat_map(|line| line["warnings"].split_whitespace()).collect();
     // A cause stands for its symptoms.
     prop_assert!(warnings(summary).is_subset(&all_codes));
     prop_assert_eq!(warnings(summary).is_empty(), all_codes.is_empty());
 
-    let footnotes: Vec<_> =
-        items(&summary["warnings"]).iter().map(|warning| text(&warning["code"])).collect();
+    let footnotes = summary.codes();
     for (output, status, footnote) in [
         (terminal, r"\n(\w+) .*\n$", r"\n\[\d+\] +([\w-]+)(?::|,| \(invalid)"),
         (&markdown, r"^.* (\w+)\n", r"\n- \*\*\[\d+\]\*\* ([\w-]+)"),
         (&html, r#"id="status"[^>]*>(\w+)"#, r"\[\d+\] <span>([\w-]+)"),
     ] {
-        prop_assert_eq!(find_all(status, output), [text(&summary["status"])]);
+        prop_assert_eq!(find_all(status, output), [summary_status.as_str()]);
         prop_assert_eq!(BTreeSet::from_iter(find_all(footnote, output)), warnings(summary));
     }
 
@@ -106,13 +131,13 @@ pub(crate) fn outputs_agree(outcome: &Outcome, summary: &Value) -> TestCaseResul
 }
 
 /// The CSV lines behind the main table. A load test has the status and warnings of all its steps.
-fn main_rows(outcome: &Outcome, summary: &Value) -> Vec<Row> {
+fn main_rows(outcome: &Outcome, summary: &Summary) -> Vec<Row> {
     let lines = read_csv(outcome, "summary.csv");
-    let tests = items(&summary["load"]).iter().map(|test| {
-        let step = &lines[test["row"].as_u64().expect("an index") as usize];
+    let tests = summary.load_tests().iter().map(|test| {
+        let step = &lines[test.row.expect("a reported step")];
         let cells = [
             ("sustained", step["sustained"].clone()),
-            ("status", text(&test["status"]).to_owned()),
+            ("status", test.status.to_string()),
             ("warnings", warnings(test).iter().join(" ")),
         ];
         Row::from(cells.map(|(heading, cell)| (heading.to_owned(), cell)))
@@ -133,11 +158,11 @@ fn row_matches(row: &Row, line: &Row, footnotes: &[&str]) -> TestCaseResult {
         );
     }
 
-    for (name, heading) in HEADINGS {
-        let Some(Ok(value)) = line.get(name).map(|cell| cell.parse()) else { continue };
+    for (metric, heading) in HEADINGS {
+        let Some(Ok(value)) = line.get(&metric.name()).map(|cell| cell.parse()) else { continue };
 
         let is_right = row.get(heading).map_or(value == 0.0, |cell| shows(cell, value));
-        prop_assert!(is_right, "{name} is {value}, but the table has {row:?}");
+        prop_assert!(is_right, "{metric} is {value}, but the table has {row:?}");
     }
     Ok(())
 }
@@ -177,10 +202,11 @@ fn markdown_rows(markdown: &str, count: usize) -> Vec<Row> {
     }
 
     // Its counts are in the line of checks, and a sustained rate is in the title.
-    for (name, heading) in HEADINGS {
-        let pattern = match name {
-            "sustained" => r"sustain (?:at least )?([\d,.]+)".to_owned(),
-            _ => format!(r"\*\*✗\*\*.*? ([\d,]+) {}", heading.trim_end_matches(['e', 's'])),
+    for (metric, heading) in HEADINGS {
+        let pattern = if metric == metric::SUSTAINED {
+            r"sustain (?:at least )?([\d,.]+)".to_owned()
+        } else {
+            format!(r"\*\*✗\*\*.*? ([\d,]+) {}", heading.trim_end_matches(['e', 's']))
         };
         row.extend(find_all(&pattern, markdown).first().map(|count| (heading.to_owned(), count.to_string())));
     }

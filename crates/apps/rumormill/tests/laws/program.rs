@@ -3,19 +3,22 @@
 use std::{collections::BTreeSet, fs, process::Command, sync::LazyLock};
 
 use proptest::prelude::*;
-use serde_json::Value;
+use rumormill_results::{Metric, Row, Run, RunEntry, Summary, metric};
 use tempfile::TempDir;
 
-use crate::scenario::Scenario;
+use crate::{
+    common::{Json, Warnings},
+    scenario::Scenario,
+};
 
 pub(crate) const BINARY: &str = env!("CARGO_BIN_EXE_rumormill");
 
 /// The metrics that depend on the machine.
-const MACHINE_METRICS: [&str; 2] = ["harness-cpu", "harness-memory"];
+const MACHINE_METRICS: [Metric; 2] = [metric::HARNESS_CPU, metric::HARNESS_MEMORY];
 
 /// The description of every scenario key.
-pub(crate) static KEYS: LazyLock<Vec<Value>> = LazyLock::new(|| {
-    let keys = |options: &[&str]| -> Vec<Value> {
+pub(crate) static KEYS: LazyLock<Vec<Json>> = LazyLock::new(|| {
+    let keys = |options: &[&str]| -> Vec<Json> {
         let output = Command::new(BINARY).args(["keys", "--json"]).args(options).output();
         serde_json::from_slice(&output.expect("the binary runs").stdout).expect("a JSON array")
     };
@@ -30,7 +33,7 @@ pub(crate) static KEYS: LazyLock<Vec<Value>> = LazyLock::new(|| {
 /// The names in one of a key's lists: `values` that it takes, or `kinds` of faults that it applies to.
 pub(crate) fn names(path: &str, list: &str) -> Vec<&'static str> {
     let key = KEYS.iter().find(|key| key["path"] == path).unwrap_or_else(|| panic!("unknown key {path}"));
-    items(&key[list]).iter().map(|pair| text(&pair[0])).collect()
+    key[list].items().iter().map(|pair| pair[0].text()).collect()
 }
 
 /// A finished command.
@@ -83,28 +86,24 @@ impl Outcome {
             .unwrap_or_else(|error| panic!("{name}: {error}"))
     }
 
-    pub(crate) fn json(&self, name: &str) -> Value {
-        serde_json::from_str(&self.file(name)).expect("JSON")
-    }
-
-    pub(crate) fn summary(&self) -> Value {
-        self.json("summary.json")
+    pub(crate) fn summary(&self) -> Summary {
+        serde_json::from_str(&self.file("summary.json")).expect("a summary")
     }
 
     /// The first row of the summary.
-    pub(crate) fn row(&self) -> Value {
-        self.summary()["rows"][0].take()
+    pub(crate) fn row(&self) -> Row {
+        self.summary().rows.remove(0)
     }
 
     /// What a run's own `result.json` says, for the few facts that the summary omits or might have dropped.
-    pub(crate) fn result(&self, run: &Value) -> Value {
-        self.json(&format!("{}/result.json", text(&run["directory"])))
+    pub(crate) fn result(&self, run: &RunEntry) -> Run {
+        serde_json::from_str(&self.file(&format!("{}/result.json", run.directory))).expect("a run")
     }
 
     /// The warning codes and [measurements](Self::measurements) of the last row.
     pub(crate) fn fingerprint(&self) -> BTreeSet<String> {
         let summary = self.summary();
-        let row = items(&summary["rows"]).last().expect("a row");
+        let row = summary.rows.last().expect("a row");
 
         let mut facts: BTreeSet<_> = warnings(row).into_iter().map(str::to_owned).collect();
         facts.extend(self.measurements());
@@ -114,42 +113,22 @@ impl Outcome {
     /// The event hashes and machine-independent metrics of the last row, one per element.
     pub(crate) fn measurements(&self) -> BTreeSet<String> {
         let summary = self.summary();
-        let row = items(&summary["rows"]).last().expect("a row");
+        let row = summary.rows.last().expect("a row");
 
         let mut facts: BTreeSet<_> =
-            runs_of(&summary, row).iter().map(|run| format!("hash {}", run["event_hash"])).collect();
-        for (name, value) in metrics(row).filter(|(name, _)| !MACHINE_METRICS.contains(name)) {
-            facts.insert(format!("{name} = {value}"));
+            runs_of(&summary, row).iter().map(|run| format!("hash {:?}", run.event_hash)).collect();
+        for (metric, value) in row.metrics.iter().filter(|(metric, _)| !MACHINE_METRICS.contains(metric)) {
+            facts.insert(format!("{metric} = {}", value.number));
         }
         facts
     }
 }
 
-pub(crate) fn runs_of<'a>(summary: &'a Value, row: &Value) -> Vec<&'a Value> {
-    let runs = items(&summary["runs"]).iter();
-    runs.filter(|run| run["variant"] == row["variant"] && run["point"] == row["point"]).collect()
+pub(crate) fn runs_of<'a>(summary: &'a Summary, row: &Row) -> Vec<&'a RunEntry> {
+    summary.runs.iter().filter(|run| run.variant == row.variant && run.point == row.point).collect()
 }
 
-/// A metric of a row or a run, unless it wasn't measured.
-pub(crate) fn metric(entry: &Value, name: &str) -> Option<f64> {
-    entry["metrics"][name].as_f64()
-}
-
-pub(crate) fn metrics(entry: &Value) -> impl Iterator<Item = (&str, f64)> {
-    let all = entry["metrics"].as_object().expect("an object");
-    all.iter().map(|(name, value)| (name.as_str(), value.as_f64().expect("a number")))
-}
-
-/// The warning codes of a summary, a row or a run.
-pub(crate) fn warnings(entry: &Value) -> BTreeSet<&str> {
-    items(&entry["warnings"]).iter().map(|warning| text(warning.get("code").unwrap_or(warning))).collect()
-}
-
-/// The elements of a list, which may be omitted if it is empty.
-pub(crate) fn items(list: &Value) -> &[Value] {
-    list.as_array().map_or(&[], Vec::as_slice)
-}
-
-pub(crate) fn text(value: &Value) -> &str {
-    value.as_str().unwrap_or_else(|| panic!("expected a string, found {value}"))
+/// The distinct warning codes of a summary, a row or a run.
+pub(crate) fn warnings(entry: &impl Warnings) -> BTreeSet<&str> {
+    entry.codes().into_iter().collect()
 }

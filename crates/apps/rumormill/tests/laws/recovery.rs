@@ -1,11 +1,12 @@
 //! Given time, our node recovers from faults and overload without losing data.
 
 use proptest::{prelude::*, test_runner::TestCaseResult};
+use rumormill_results::{Metric, Row, metric};
 
 use crate::{
     accounting::bytes_add_up,
     generator::{ANY, FAULT, NETWORK, NODE, WORKLOAD, scenarios, with_faults},
-    program::{Outcome, metric, run},
+    program::{Outcome, run},
     runner::check,
     scenario::{Scenario, seconds},
 };
@@ -165,18 +166,18 @@ fn limit_state(mut scenario: Scenario) -> Scenario {
     scenario
 }
 
-fn replicas_are_equal(row: &serde_json::Value) -> TestCaseResult {
-    for name in ["diverged", "lost-keys"] {
-        prop_assert_eq!(metric(row, name), Some(0.0), "{}", name);
+fn replicas_are_equal(row: &Row) -> TestCaseResult {
+    for metric in [metric::DIVERGED, metric::LOST_KEYS] {
+        prop_assert_eq!(row.metrics.number(metric), Some(0.0), "{}", metric);
     }
     Ok(())
 }
 
 /// Only a restarted writer that overwrites its own write without having recovered it can hide or invent a conflict.
 fn conflicts_are_exact(outcome: &Outcome) -> TestCaseResult {
-    if outcome.result(&outcome.summary()["runs"][0])["details"]["blind_overwrites"] == 0 {
-        for name in ["conflicts-missed", "conflicts-spurious"] {
-            prop_assert_eq!(metric(&outcome.row(), name).unwrap_or(0.0), 0.0, "{}", name);
+    if outcome.result(&outcome.summary().runs[0]).details.blind_overwrites == 0 {
+        for metric in [metric::CONFLICTS_MISSED, metric::CONFLICTS_SPURIOUS] {
+            prop_assert_eq!(outcome.row().metrics.or_zero(metric), 0.0, "{}", metric);
         }
     }
     Ok(())
@@ -185,31 +186,31 @@ fn conflicts_are_exact(outcome: &Outcome) -> TestCaseResult {
 fn recovers(scenario: &Scenario) -> TestCaseResult {
     let outcome = run(scenario)?;
     let row = outcome.row();
-    let count = |name| metric(&row, name).unwrap_or(0.0);
+    let count = |metric| row.metrics.or_zero(metric);
     prop_assert_eq!(outcome.exit_code, 0, "{}", outcome.stdout);
     replicas_are_equal(&row)?;
-    for name in ["undelivered", "undetected", "false-suspicions", "dropped"] {
-        prop_assert!(metric(&row, name).is_some(), "{name} is missing");
+    for metric in [metric::UNDELIVERED, metric::UNDETECTED, metric::FALSE_SUSPICIONS, metric::DROPPED] {
+        prop_assert!(row.metrics.has(metric), "{metric} is missing");
     }
-    for name in must_be_zero(scenario) {
-        prop_assert_eq!(count(name), 0.0, "{}", name);
+    for metric in must_be_zero(scenario) {
+        prop_assert_eq!(count(metric), 0.0, "{}", metric);
     }
     conflicts_are_exact(&outcome)?;
 
-    let details = outcome.result(&outcome.summary()["runs"][0])["details"].take();
-    for name in ["unknown_entries", "undetected_dead_entries", "stale_generation_entries"] {
-        prop_assert_eq!(&details["membership"][name], 0, "{}", name);
-    }
+    let membership = outcome.result(&outcome.summary().runs[0]).details.membership;
+    prop_assert_eq!(membership.unknown_entries, 0);
+    prop_assert_eq!(membership.undetected_dead_entries, 0);
+    prop_assert_eq!(membership.stale_generation_entries, 0);
 
     // A node can stop before any peer has received its proposal.
     if !scenario.has_fault(&["crash", "leave", "restart"]) && !scenario.has("workload.leaves_per_second") {
-        prop_assert_eq!(count("decided"), count("proposals"));
+        prop_assert_eq!(count(metric::DECIDED), count(metric::PROPOSALS));
     }
 
     // The number of writes varies no more than in a Poisson process.
     let rate = scenario.number("workload.writes_per_second").expect("a rate");
     let scheduled = rate * scenario.seconds("phases.measure").expect("a duration");
-    let accounted = count("writes") + count("rejected-writes") + count("unissued-writes");
+    let accounted = count(metric::WRITES) + count(metric::REJECTED_WRITES) + count(metric::UNISSUED_WRITES);
     prop_assert!(
         (accounted - scheduled).abs() <= 6.0 * scheduled.sqrt(),
         "{accounted} of {scheduled} writes"
@@ -219,7 +220,7 @@ fn recovers(scenario: &Scenario) -> TestCaseResult {
 }
 
 /// The error counts for which this scenario offers no excuse.
-fn must_be_zero(scenario: &Scenario) -> impl Iterator<Item = &'static str> {
+fn must_be_zero(scenario: &Scenario) -> impl Iterator<Item = Metric> {
     let faults = scenario.faults();
     let has_loss = scenario.has("network.loss");
     let is_calm = !has_loss
@@ -238,18 +239,18 @@ fn must_be_zero(scenario: &Scenario) -> impl Iterator<Item = &'static str> {
     let has_time = leaves_time_for_probes(scenario);
 
     let counts = [
-        ("undetected", true),
-        ("conflicts-missed", !restarts),
-        ("conflicts-spurious", !restarts),
-        ("conflicting-decisions", true),
-        ("undelivered", !may_expire),
-        ("two-leaders", !scenario.has_fault(&["skew"])),
-        ("false-positives-both-healthy", has_time && (confirms_suspicions || !has_loss)),
-        ("false-suspicions", has_time && is_calm),
-        ("dropped", is_calm),
-        ("rejected-writes", faults.is_empty() && !scenario.has("workload.joins_per_second")),
+        (metric::UNDETECTED, true),
+        (metric::CONFLICTS_MISSED, !restarts),
+        (metric::CONFLICTS_SPURIOUS, !restarts),
+        (metric::CONFLICTING_DECISIONS, true),
+        (metric::UNDELIVERED, !may_expire),
+        (metric::TWO_LEADERS, !scenario.has_fault(&["skew"])),
+        (metric::FALSE_POSITIVES_BOTH_HEALTHY, has_time && (confirms_suspicions || !has_loss)),
+        (metric::FALSE_SUSPICIONS, has_time && is_calm),
+        (metric::DROPPED, is_calm),
+        (metric::REJECTED_WRITES, faults.is_empty() && !scenario.has("workload.joins_per_second")),
     ];
-    counts.into_iter().filter_map(|(name, applies)| applies.then_some(name))
+    counts.into_iter().filter_map(|(metric, applies)| applies.then_some(metric))
 }
 
 /// SWIM needs a protocol period of at least three round trips (Das et al. 2002, section 3.1).

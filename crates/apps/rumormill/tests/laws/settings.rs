@@ -2,11 +2,14 @@
 
 use std::{collections::BTreeSet, thread};
 
+use rumormill_results::metric;
+use rumormill_scenario::BackendKind;
 use serde::Deserialize;
 
 use crate::{
+    common::Warnings,
     generator::BASE,
-    program::{KEYS, Outcome, items, metric, run_command, text},
+    program::{KEYS, Outcome, run_command},
     scenario::Scenario,
 };
 
@@ -87,10 +90,11 @@ fn every_key_has_a_scenario_in_which_it_matters() {
     }
 
     // iroh is an optional feature.
-    for key in
-        KEYS.iter().filter(|key| key["protocols"][0] != "iroh" && !EXEMPT.contains(&text(&key["path"])))
-    {
-        let protocols = items(&key["protocols"]);
+    for key in KEYS.iter().filter(|key| {
+        key["protocols"].items().first().is_none_or(|name| *name != "iroh")
+            && !EXEMPT.contains(&key["path"].text())
+    }) {
+        let protocols = key["protocols"].items();
         let is_covered = covered.iter().any(|(path, protocol)| {
             key["path"] == *path && (protocols.is_empty() || protocols.iter().any(|name| name == protocol))
         });
@@ -104,20 +108,23 @@ fn measure(scenario: &Scenario) -> Outcome {
 
 fn unused_warning(outcome: &Outcome) -> Option<String> {
     let summary = outcome.summary();
-    let warning =
-        items(&summary["warnings"]).iter().find(|warning| warning["code"] == "settings-without-effect")?;
-    Some(text(&warning["text"]).to_owned())
+    let code = "settings-without-effect";
+    if !summary.warns(code) {
+        return None;
+    }
+    summary.warnings.into_iter().find(|warning| warning.code == code).map(|warning| warning.text)
 }
 
 /// Whether two results differ in their events or metrics. Warnings don't count.
 fn has_effect(before: &Outcome, after: &Outcome) -> bool {
-    if before.row()["conditions"]["backend"] == "sim" {
+    if before.row().conditions.expect("conditions").backend == BackendKind::Sim {
         return before.measurements() != after.measurements();
     }
 
     // Real sockets don't guarantee that a run repeats exactly.
-    ["bandwidth-mean", "convergence-p50"].iter().any(|name| {
-        let [old, new] = [before, after].map(|outcome| metric(&outcome.row(), name).expect("a metric"));
+    [metric::BANDWIDTH, metric::CONVERGENCE].into_iter().any(|metric| {
+        let [old, new] =
+            [before, after].map(|outcome| outcome.row().metrics.number(metric).expect("a metric"));
         (new / old - 1.0).abs() > 0.01
     })
 }

@@ -7,12 +7,13 @@ use proptest::{
     sample::{select, subsequence},
     test_runner::TestCaseResult,
 };
-use serde_json::Value;
+use rumormill_results::{Metric, Row, RunEntry, Status, Summary, Value, VerdictStatus, metric};
 
 use crate::{
+    common::Warnings,
     generator::{ANY, scenarios},
     outputs::{csv_matches, outputs_agree},
-    program::{Outcome, items, metric, metrics, names, run, run_command, runs_of, warnings},
+    program::{Outcome, names, run, run_command, runs_of, warnings},
     runner::{check, is_close},
     scenario::Scenario,
 };
@@ -34,7 +35,7 @@ const STRESSORS: [&str; 13] = [
     "fault = [{ at = '0s', kind = 'pause', nodes = '100%', for = '1m' }]",
 ];
 
-const LOSSES: [&str; 3] = ["undelivered", "lost-keys", "diverged"];
+const LOSSES: [Metric; 3] = [metric::UNDELIVERED, metric::LOST_KEYS, metric::DIVERGED];
 const BANDWIDTH_LIMIT: f64 = 5000.0;
 
 #[test]
@@ -79,21 +80,17 @@ fn all_outputs_of_a_load_test_agree() {
         // These warnings don't depend on the write rate.
         let plain = run(&scenario.with("workload.writes_per_second = 4; phases.measure = '3s'"))?.summary();
         for code in ["short-probe-timeout", "no-congestion-control"] {
-            prop_assert!(
-                warnings(&load).contains(code) || !warnings(&plain).contains(code),
-                "{code} is missing"
-            );
+            prop_assert!(load.warns(code) || !plain.warns(code), "{code} is missing");
         }
-        for test in items(&load["load"]).iter().filter(|test| test["sustained"] != 0.0) {
-            let step = &load["rows"][test["row"].as_u64().expect("an index") as usize];
-            prop_assert_eq!(&step["step"]["rate"], &test["sustained"]);
-            prop_assert!(test["sustained"].as_f64() <= test["highest-passing"].as_f64());
-            prop_assert!(
-                metric(step, "convergence-p99") <= test["convergence-limit"].as_f64().or(Some(20.0))
-            );
+        for test in load.load_tests().iter().filter(|test| test.sustained != 0.0) {
+            let row = &load.rows[test.row.expect("a reported step")];
+            prop_assert_eq!(row.step.as_ref().expect("a step").rate, test.sustained);
+            prop_assert!(test.sustained <= test.highest_passing);
+            let p99 = row.metrics.number(metric::CONVERGENCE_P99).expect("a passing step has a latency");
+            prop_assert!(p99 <= test.convergence_limit.unwrap_or(20.0));
         }
 
-        csv_matches(&outcome, "summary.csv", items(&load["rows"]))?;
+        csv_matches(&outcome, "summary.csv", "rows")?;
         outputs_agree(&outcome, &load)
     });
 }
@@ -101,109 +98,113 @@ fn all_outputs_of_a_load_test_agree() {
 fn agrees_with_its_runs(scenario: &Scenario) -> TestCaseResult {
     let outcome = run(scenario)?;
     let summary = outcome.summary();
-    for row in items(&summary["rows"]) {
+    for row in &summary.rows {
         let runs = runs_of(&summary, row);
         prop_assert_eq!(Some(runs.len() as f64), scenario.number("repetitions"));
         keeps_warnings(&outcome, row, &runs)?;
         aggregates(row, &runs)?;
         has_fair_ratio(&summary, row)?;
 
-        let status = match metric(row, "bandwidth-mean") {
-            _ if !runs.iter().all(is_valid) => "INVALID",
-            _ if !scenario.has("thresholds") => "OK",
+        let status = match row.metrics.number(metric::BANDWIDTH) {
+            _ if !runs.iter().all(is_valid) => Status::Invalid,
+            _ if !scenario.has("thresholds") => Status::Ok,
             // A lower bound can't prove an upper limit.
-            _ if warnings(row).contains("late-deliveries") => "FAIL",
-            Some(..BANDWIDTH_LIMIT) => "PASS",
-            _ => "FAIL",
+            _ if row.warns("late-deliveries") => Status::Fail,
+            Some(..BANDWIDTH_LIMIT) => Status::Pass,
+            _ => Status::Fail,
         };
-        prop_assert_eq!(&row["status"], status);
+        prop_assert_eq!(row.status, status);
     }
 
-    csv_matches(&outcome, "runs.csv", items(&summary["runs"]))?;
-    csv_matches(&outcome, "summary.csv", items(&summary["rows"]))?;
+    csv_matches(&outcome, "runs.csv", "runs")?;
+    csv_matches(&outcome, "summary.csv", "rows")?;
     outputs_agree(&outcome, &summary)
 }
 
-fn keeps_warnings(outcome: &Outcome, row: &Value, runs: &[&Value]) -> TestCaseResult {
-    for run in runs {
+fn keeps_warnings(outcome: &Outcome, row: &Row, runs: &[&RunEntry]) -> TestCaseResult {
+    for &run in runs {
         let saved = outcome.result(run);
         prop_assert_eq!(warnings(run), warnings(&saved));
-        prop_assert!(metrics(run).all(|(name, value)| metric(&saved, name) == Some(value)));
+        prop_assert!(
+            run.metrics.iter().all(|(metric, value)| saved.metrics.number(metric) == Some(value.number))
+        );
     }
-    prop_assert_eq!(warnings(row), runs.iter().flat_map(|run| warnings(run)).collect::<BTreeSet<_>>());
+    prop_assert_eq!(warnings(row), runs.iter().flat_map(|&run| warnings(run)).collect::<BTreeSet<_>>());
     Ok(())
 }
 
-fn aggregates(row: &Value, runs: &[&Value]) -> TestCaseResult {
-    for name in LOSSES.into_iter().chain(["false-positives", "undetected"]) {
-        prop_assert_eq!(metric(row, name).unwrap_or(0.0), values(runs, name).iter().sum::<f64>(), "{}", name);
+fn aggregates(row: &Row, runs: &[&RunEntry]) -> TestCaseResult {
+    for metric in LOSSES.into_iter().chain([metric::FALSE_POSITIVES, metric::UNDETECTED]) {
+        prop_assert_eq!(row.metrics.or_zero(metric), values(runs, metric).iter().sum::<f64>(), "{}", metric);
     }
 
     let valid: Vec<_> = runs.iter().copied().filter(is_valid).collect();
     let runs = if valid.is_empty() { runs } else { &valid };
-    for name in
-        ["bandwidth-mean", "delivered", "convergence-p50", "detection-p50", "convergence-p99", "recovery"]
-    {
-        let values = values(runs, name);
-        prop_assert_eq!(metric(row, name).is_none(), values.is_empty(), "{}", name);
-        let Some(reported) = metric(row, name) else { continue };
+    for metric in [
+        metric::BANDWIDTH,
+        metric::DELIVERED,
+        metric::CONVERGENCE,
+        metric::DETECTION,
+        metric::CONVERGENCE_P99,
+        metric::RECOVERY,
+    ] {
+        let values = values(runs, metric);
+        prop_assert_eq!(row.metrics.number(metric).is_none(), values.is_empty(), "{}", metric);
+        let Some(Value { number: reported, stddev, .. }) = row.metrics.get(metric) else { continue };
 
         let [least, most] = [f64::min, f64::max].map(|pick| values.iter().copied().fold(values[0], pick));
-        let is_right = match name {
-            "recovery" => is_close(reported, most),
+        let is_right = match metric {
+            _ if metric == metric::RECOVERY => is_close(reported, most),
             // A percentile of merged samples lies between those of the parts.
-            "convergence-p99" => (0.999 * least..=1.001 * most).contains(&reported),
+            _ if metric == metric::CONVERGENCE_P99 => (0.999 * least..=1.001 * most).contains(&reported),
             _ => {
-                let spread = row["stddev"][name].as_f64().unwrap_or(f64::NAN);
+                let spread = stddev.unwrap_or(f64::NAN);
                 is_close(reported, mean(&values))
                     && (values.len() == 1 || is_close(spread, standard_deviation(&values)))
             }
         };
-        prop_assert!(
-            is_right,
-            "{name} is {reported} ± {}, but the runs have {values:?}",
-            row["stddev"][name]
-        );
+        prop_assert!(is_right, "{metric} is {reported} ± {stddev:?}, but the runs have {values:?}");
     }
     Ok(())
 }
 
 /// A row that lost data, fell behind or is invalid has no ratio and no headline.
-fn has_fair_ratio(summary: &Value, row: &Value) -> TestCaseResult {
-    let rows = items(&summary["rows"]);
-    let has_one_variant = rows.iter().all(|other| other["variant"] == row["variant"]);
-    let peers: Vec<_> =
-        rows.iter().filter(|other| has_one_variant || other["point"] == row["point"]).collect();
-    let baseline = *peers.iter().find(|other| other["variant"] == "delta").unwrap_or(&peers[0]);
-    let is_comparable = |row: &Value| {
-        let mut losses =
-            LOSSES.iter().chain(&["rejected-writes", "disappeared"]).filter_map(|name| metric(row, name));
-        row["status"] != "INVALID"
+fn has_fair_ratio(summary: &Summary, row: &Row) -> TestCaseResult {
+    let rows = &summary.rows;
+    let has_one_variant = rows.iter().all(|other| other.variant == row.variant);
+    let peers: Vec<_> = rows.iter().filter(|other| has_one_variant || other.point == row.point).collect();
+    let baseline = *peers.iter().find(|other| other.variant == "delta").unwrap_or(&peers[0]);
+    let is_comparable = |row: &Row| {
+        let mut losses = LOSSES
+            .into_iter()
+            .chain([metric::REJECTED_WRITES, metric::DISAPPEARED])
+            .filter_map(|metric| row.metrics.number(metric));
+        row.status != Status::Invalid
             && !["sync-behind", "late-deliveries", "warm-up-deliveries", "dead-data"]
                 .iter()
-                .any(|code| warnings(row).contains(*code))
+                .any(|code| row.warns(code))
             && losses.all(|count| count == 0.0)
     };
 
-    let reported = row["relative"].as_f64();
+    let reported = row.relative;
     prop_assert_eq!(reported.is_some(), peers.len() > 1 && is_comparable(row) && is_comparable(baseline));
     if let Some(reported) = reported {
-        let [ours, theirs] = [row, baseline].map(|row| values(&runs_of(summary, row), "bandwidth-mean"));
+        let [ours, theirs] = [row, baseline].map(|row| values(&runs_of(summary, row), metric::BANDWIDTH));
         let ratios: Vec<_> = ours.iter().zip(theirs).map(|(ours, theirs)| ours / theirs).collect();
         prop_assert!(is_close(reported, mean(&ratios)), "{reported} for the ratios {ratios:?}");
     }
-    if row["variant"] == "full" && baseline["variant"] == "delta" && peers.len() == rows.len() {
-        prop_assert_eq!(summary["headline"]["ratio"].as_f64(), reported);
+    if row.variant == "full" && baseline.variant == "delta" && peers.len() == rows.len() {
+        prop_assert_eq!(summary.headline.as_ref().map(|headline| headline.ratio), reported);
     }
     Ok(())
 }
 
-fn is_valid(run: &&Value) -> bool {
-    run["verdict"] == "valid"
+fn is_valid(run: &&RunEntry) -> bool {
+    run.verdict == Some(VerdictStatus::Valid)
 }
 
-fn values(runs: &[&Value], name: &str) -> Vec<f64> {
-    runs.iter().filter_map(|run| metric(run, name)).collect()
+fn values(runs: &[&RunEntry], metric: Metric) -> Vec<f64> {
+    runs.iter().filter_map(|run| run.metrics.number(metric)).collect()
 }
 
 pub(crate) fn mean(values: &[f64]) -> f64 {

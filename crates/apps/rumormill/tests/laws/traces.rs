@@ -4,11 +4,13 @@ use std::{fs, path::Path, thread};
 
 use proptest::{collection::vec, prelude::*};
 use rumormill_protocol::{RngExt, seeded_rng};
+use rumormill_results::metric;
 use serde_json::{Value, json};
 
 use crate::{
+    common::Warnings,
     generator::{ANY, NETWORK, NODE, scenarios},
-    program::{Outcome, metric, run, run_command, warnings},
+    program::{Outcome, run, run_command},
     runner::check,
     scenario::{Scenario, seconds},
 };
@@ -97,7 +99,7 @@ fn export(scenario: &Scenario) -> Vec<Value> {
         rows.push(json!({"time": time(write), "node": write["node"], "key": "k0", "bytes": write["bytes"]}));
     }
 
-    rows.sort_by_key(|row| row["time"].as_f64().map(f64::to_bits));
+    rows.sort_by_key(|row| row.get("time").and_then(Value::as_f64).map(f64::to_bits));
     rows
 }
 
@@ -120,7 +122,7 @@ fn a_trace_of_uniform_writes_costs_as_much_as_their_rate() {
 
         let outcomes = [run(scenario)?, replay(scenario, &json_lines(&rows))?];
         let [expected, replayed] =
-            outcomes.map(|outcome| metric(&outcome.row(), "bandwidth-mean").expect("traffic"));
+            outcomes.map(|outcome| outcome.row().metrics.number(metric::BANDWIDTH).expect("traffic"));
         prop_assert!((replayed / expected - 1.0).abs() < 0.1, "{replayed} B/s instead of {expected} B/s");
         Ok(())
     });
@@ -159,8 +161,8 @@ fn keys_that_nobody_touches_do_not_change_the_cost_of_deltas() {
             }
 
             let row = replay(&scenario, &json_lines(&rows))?.row();
-            prop_assert!(!warnings(&row).contains("dead-data"));
-            Ok(metric(&row, "bandwidth-mean").expect("traffic"))
+            prop_assert!(!row.warns("dead-data"));
+            Ok(row.metrics.number(metric::BANDWIDTH).expect("traffic"))
         };
 
         // The extra deletes give the last marker time to spread.
@@ -192,11 +194,12 @@ fn a_result_without_a_warning_pays_for_its_writes() {
         let traced = replay(scenario, &json_lines(&export_stages(scenario)))?;
         for outcome in [run(scenario)?, run(&scenario.with("stage = []"))?, traced] {
             let row = outcome.row();
-            let [sent, offered, superseded] = ["bandwidth-cluster", "offered", "superseded"]
-                .map(|name| metric(&row, name).expect("a metric"));
+            let [sent, offered, superseded] =
+                [metric::BANDWIDTH_CLUSTER, metric::OFFERED, metric::SUPERSEDED]
+                    .map(|metric| row.metrics.number(metric).expect("a metric"));
             let needed = offered * (1.0 - superseded) * 2_000.0 * (NODES - 1) as f64;
             prop_assert!(
-                sent >= 0.85 * needed || warnings(&row).contains("late-deliveries"),
+                sent >= 0.85 * needed || row.warns("late-deliveries"),
                 "{sent} B/s can't carry {needed} B/s"
             );
         }
@@ -229,11 +232,14 @@ fn a_cluster_recovers_from_any_sequence_of_events() {
         let row = outcome.row();
 
         prop_assert_eq!(outcome.exit_code, 0, "{}", outcome.stdout);
-        for name in ["diverged", "lost-keys", "undelivered", "undetected"] {
-            prop_assert_eq!(metric(&row, name), Some(0.0), "{}", name);
+        for metric in [metric::DIVERGED, metric::LOST_KEYS, metric::UNDELIVERED, metric::UNDETECTED] {
+            prop_assert_eq!(row.metrics.number(metric), Some(0.0), "{}", metric);
         }
-        let writes = rows.iter().filter(|row| row["event"] == "write").count();
-        let accounted: f64 = ["writes", "unissued-writes"].iter().filter_map(|name| metric(&row, name)).sum();
+        let writes = rows.iter().filter(|row| row.get("event").is_some_and(|event| event == "write")).count();
+        let accounted: f64 = [metric::WRITES, metric::UNISSUED_WRITES]
+            .into_iter()
+            .filter_map(|metric| row.metrics.number(metric))
+            .sum();
         prop_assert_eq!(accounted, writes as f64);
         Ok(())
     });

@@ -3,11 +3,12 @@
 use std::{fs, path::Path, sync::LazyLock};
 
 use proptest::prelude::*;
-use serde_json::Value;
+use rumormill_results::{Metric, Row, metric};
 
 use crate::{
+    common::Warnings,
     generator::{ANY, BASE, Menu, scenarios},
-    program::{Outcome, metric, names, run_command, warnings},
+    program::{Outcome, names, run_command},
     runner::check,
     scenario::Scenario,
     summaries::{mean, standard_deviation},
@@ -72,12 +73,15 @@ fn the_reported_state_is_what_a_full_sync_sends() {
     // With the same warm-up, both runs see the same writes.
     let scenarios = workloads_with_state().prop_map(|scenario| scenario.with("phases.warm_up = '20s'"));
     check("state", 3, scenarios, |scenario| {
-        let reported = metric(&run(scenario)?.row(), "state").expect("a state size");
+        let reported = run(scenario)?.row().metrics.number(metric::STATE).expect("a state size");
 
         // Each node takes part in ten exchanges per second, and sends the state of all nodes in each.
         let full = "protocol = 'rumormill'; node.sync = 'full'; node.compression = 'none'; node.sync_interval = '200ms'";
-        let bandwidth =
-            metric(&run(&scenario.with(full))?.row(), "bandwidth-for-full-state").expect("traffic");
+        let bandwidth = run(&scenario.with(full))?
+            .row()
+            .metrics
+            .number(metric::BANDWIDTH_FOR.of_type("full-state"))
+            .expect("traffic");
         let nodes = scenario.number("cluster.nodes").expect("a size");
         let sent = bandwidth / 10.0 / nodes;
 
@@ -98,7 +102,7 @@ fn the_duration_does_not_change_the_bandwidth_without_a_warning() {
         let long = short.with(&format!("phases.measure = '{}s'", 3.0 * seconds));
         let rows = [run(short)?.row(), run(&long)?.row()];
         let ratio = steady_bandwidth(&rows[1]) / steady_bandwidth(&rows[0]);
-        if (ratio - 1.0).abs() <= 0.1 || rows.iter().any(|row| warnings(row).contains("drift")) {
+        if (ratio - 1.0).abs() <= 0.1 || rows.iter().any(|row| row.warns("drift")) {
             return Ok(());
         }
 
@@ -116,7 +120,7 @@ fn no_named_workload_drifts() {
     for name in names("workload.name", "values") {
         let scenario = Scenario::parse(BASE).with("cluster.nodes = 20; phases.measure = '30s'");
         let outcome = run_command(&scenario, &["compare", "--workload", name]).expect("a valid scenario");
-        assert!(!warnings(&outcome.summary()).contains("drift"), "{}", outcome.stdout);
+        assert!(!outcome.summary().warns("drift"), "{}", outcome.stdout);
     }
 }
 
@@ -130,7 +134,7 @@ fn bandwidth_by_seed(scenario: &Scenario) -> Result<Vec<f64>, TestCaseError> {
 }
 
 /// Excludes handshakes. Neighbors rotate at fixed times, so their variance doesn't show across seeds.
-fn steady_bandwidth(row: &Value) -> f64 {
-    metric(row, "bandwidth-mean").expect("traffic")
-        - metric(row, "bandwidth-for-quic-handshake").unwrap_or(0.0)
+fn steady_bandwidth(row: &Row) -> f64 {
+    let handshakes = Metric::find("bandwidth-for-quic-handshake").expect("a known metric");
+    row.metrics.number(metric::BANDWIDTH).expect("traffic") - row.metrics.or_zero(handshakes)
 }

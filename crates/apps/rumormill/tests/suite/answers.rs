@@ -3,8 +3,12 @@
 use std::{fs, path::Path};
 
 use rumormill_protocol::mix;
+use rumormill_results::metric;
 
-use crate::support::{command, normalized_stdout, summary};
+use crate::{
+    measured::Measured,
+    support::{command, normalized_stdout, summary},
+};
 
 fn run(dir: &Path, arguments: &str, code: i32) -> String {
     let arguments = format!("{arguments} --on sim --nodes 10 --duration 10s --quiet --overwrite --out out");
@@ -44,8 +48,11 @@ fn a_row_that_lost_data_is_never_the_answer() {
 
     let text = run(dir, &format!("{sweep} --threshold bandwidth<1MB/s"), 0);
     let summary = summary(&dir.join("out"));
-    assert!(summary["rows"][1]["metrics"]["undelivered"].as_f64() > Some(0.0), "{text}");
-    assert!(summary["cheapest_passing"]["row"].as_str().is_some_and(|row| row.contains("200ms")), "{text}");
+    assert!(summary.rows[1].number(metric::UNDELIVERED) > 0.0, "{text}");
+    assert!(
+        summary.cheapest_passing.and_then(|cheapest| cheapest.row).is_some_and(|row| row.contains("200ms")),
+        "{text}"
+    );
 }
 
 #[test]
@@ -55,7 +62,7 @@ fn a_row_that_missed_a_crash_is_never_the_answer() {
     let sweep = "run --preset crash --set node.protocol_period=1s,20s --repetitions 1";
 
     let text = run(dir, &format!("{sweep} --threshold false-positives<=0"), 0);
-    assert_eq!(summary(&dir.join("out"))["rows"][1]["metrics"]["undetected"], 1.0, "{text}");
+    assert_eq!(summary(&dir.join("out")).rows[1].number(metric::UNDETECTED), 1.0, "{text}");
     assert!(text.contains("Cheapest passing setting: protocol period 1 s"), "{text}");
 }
 
@@ -83,8 +90,8 @@ fn a_run_with_crashes_opens_with_detection() {
     assert!(page.split("data-metric=").nth(1).is_some_and(|card| card.starts_with("\"detection-p50")));
 
     // Nine nodes are up for the measured phase and at most a minute of cool-down.
-    let observed = summary(&dir.join("out"))["rows"][0]["samples"]["observed_node_seconds"].as_u64();
-    assert!(observed.is_some_and(|seconds| (90..=700).contains(&seconds)), "{observed:?}");
+    let observed = summary(&dir.join("out")).rows[0].samples.observed_node_seconds;
+    assert!((90..=700).contains(&observed), "{observed}");
     assert!(text.contains("node-hours"), "{text}");
 }
 

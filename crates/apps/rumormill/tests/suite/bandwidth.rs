@@ -2,11 +2,13 @@
 
 use std::{fs, path::Path};
 
-use serde_json::Value;
+use rumormill_results::{Run, metric};
 
 use crate::{
+    common::Warnings,
+    measured::Measured,
     process::clean_command,
-    support::{binary, codes, command, measure, messages, result, run_directory, text},
+    support::{binary, command, measure, messages, result, run_directory},
 };
 
 /// A row of `nodes.csv`.
@@ -19,7 +21,7 @@ struct Node {
 }
 
 /// Simulates 12 nodes, and returns the terminal output, the variant and the rows of `nodes.csv`.
-fn run(dir: &Path, options: &str) -> (String, Value, Vec<Node>) {
+fn run(dir: &Path, options: &str) -> (String, Run, Vec<Node>) {
     let output = command(dir, &format!("run --on sim --nodes 12 --quiet --overwrite --out out {options}"))
         .output()
         .expect("the binary runs");
@@ -34,7 +36,7 @@ fn run(dir: &Path, options: &str) -> (String, Value, Vec<Node>) {
 
 /// The mean of the bandwidth histogram.
 fn sampled_bandwidth(out: &Path) -> f64 {
-    let file = out.join(format!("histograms/{}.bandwidth.hgrm", text(&result(out)["labels"]["variant"])));
+    let file = out.join(format!("histograms/{}.bandwidth.hgrm", result(out).labels.variant));
     let percentiles = fs::read_to_string(file).expect("readable");
     let (_, footer) = percentiles.split_once("#[Mean").expect("a footer");
     footer.split(['=', ',']).nth(1).and_then(|mean| mean.trim().parse().ok()).expect("a number")
@@ -46,8 +48,8 @@ fn bandwidth_samples_and_per_node_bytes_match_the_total() {
     for options in ["", "--fidelity quic", "--protocol memberlist", "--protocol cassandra"] {
         let load = "--preset writes --set workload.write_bytes=200";
         let (_, variant, nodes) = run(dir.path(), &format!("{load} --seconds 20.5 {options}"));
-        let bytes = variant["metrics"]["bandwidth-total"].as_f64().expect("a number");
-        assert_eq!(variant["samples"]["bandwidth"]["observed"], 12 * 21, "{options}");
+        let bytes = variant.number(metric::BANDWIDTH_TOTAL);
+        assert_eq!(variant.samples(metric::BANDWIDTH).observed, 12 * 21, "{options}");
         let sampled_bytes = 12.0 * 21.0 * sampled_bandwidth(&dir.path().join("out"));
         assert!((sampled_bytes / bytes - 1.0).abs() < 0.01, "{options}: {sampled_bytes} and {bytes}");
 
@@ -71,7 +73,7 @@ fn a_run_has_the_name_of_its_strategy_or_protocol_and_shows_three_histograms() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     for (protocol, name) in [("rumormill", "delta"), ("memberlist", "memberlist")] {
         let (text, variant, _) = run(dir.path(), &format!("--preset crash --rate 10 --protocol {protocol}"));
-        assert_eq!(variant["labels"]["variant"], name);
+        assert_eq!(variant.labels.variant, name);
 
         let block = text.split("\n\n").nth(1).expect("histograms");
         assert_eq!(block.matches("─ ").count(), 3, "each has an axis: {text}");
@@ -91,7 +93,7 @@ fn unwrapped(text: &str) -> String {
 fn a_cassandra_result_states_the_model_limitations_once() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let (text, variant, _) = run(dir.path(), "--preset idle --protocol cassandra");
-    let limitations = variant["conditions"]["limitations"].as_str().expect("a string");
+    let limitations = variant.conditions.limitations.as_deref().expect("a string");
     assert!(limitations.contains("5.0"), "{text}");
     assert!(unwrapped(&text).contains(limitations), "{text}");
     let page = fs::read_to_string(dir.path().join("out/report.html")).expect("the report exists");
@@ -115,7 +117,7 @@ fn a_cassandra_result_states_the_model_limitations_once() {
     assert_eq!(unwrapped(&String::from_utf8_lossy(&output.stdout)).matches(limitations).count(), 1);
 
     let (text, variant, _) = run(dir.path(), "--preset idle --protocol memberlist");
-    assert!(variant["conditions"]["limitations"].is_null(), "{text}");
+    assert!(variant.conditions.limitations.is_none(), "{text}");
     assert!(!unwrapped(&text).contains(limitations), "{text}");
 }
 
@@ -123,7 +125,7 @@ fn a_cassandra_result_states_the_model_limitations_once() {
 fn handshakes_indicate_a_short_warm_up_if_nodes_keep_all_connections() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let variant = &measure(dir.path(), "run --preset idle --on sim --sync rumor")[0];
-    assert!(codes(variant).contains(&"short-warm-up"), "{}", variant["verdict"]);
+    assert!(variant.warns("short-warm-up"), "{:?}", variant.verdict);
     expect_test::expect![[r#"
         QUIC handshakes made up # of the traffic because nodes were still connecting for the first time. Try
         --set #

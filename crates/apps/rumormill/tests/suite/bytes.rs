@@ -10,6 +10,8 @@
 
 use std::{env, fs};
 
+use rumormill_results::metric;
+
 use crate::support::{bandwidth_by_type, measure};
 
 const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/bytes.txt");
@@ -66,11 +68,15 @@ fn measured(arguments: &str) -> String {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let mut lines = String::new();
     for variant in measure(dir.path(), &format!("{arguments} --on sim --fidelity message --seed 1")) {
-        let name = variant["labels"]["variant"].as_str().expect("a name");
+        let name = &variant.labels.variant;
         lines += &format!("{arguments}: {name}\n");
 
-        let totals = ["bandwidth-mean", "payload", "boot-bytes"]
-            .map(|name| (name, variant["metrics"][name].as_f64().unwrap_or(0.0)));
+        let totals = [
+            ("bandwidth-mean", metric::BANDWIDTH),
+            ("payload", metric::PAYLOAD),
+            ("boot-bytes", metric::BOOT_BYTES),
+        ]
+        .map(|(name, metric)| (name, variant.metrics.or_zero(metric)));
         for (name, bytes) in totals.into_iter().chain(bandwidth_by_type(&variant)) {
             if bytes != 0.0 {
                 lines += &format!("    {name} {bytes:.4}\n");

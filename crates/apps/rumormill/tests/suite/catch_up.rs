@@ -1,8 +1,12 @@
 //! Checks the catch-up metrics against link rates, state sizes and other backends.
 
-use serde_json::Value;
+use rumormill_results::{Run, Statistic, metric};
 
-use crate::support::{codes, count, measure, micros, number, output, over_idle, result};
+use crate::{
+    common::Warnings,
+    measured::Measured,
+    support::{measure, output, over_idle, result},
+};
 
 /// Two nodes hold 600 kB of incompressible state, and a third one joins without keys of its own.
 const JOIN: &str = r#"
@@ -13,7 +17,7 @@ fault = [{ at = "1s", kind = "join_storm", nodes = 1 }]
 "#;
 const STATE_BYTES: u64 = 600_000;
 
-fn catch_up(scenario: &str, options: &str) -> Value {
+fn catch_up(scenario: &str, options: &str) -> Run {
     let dir = tempfile::tempdir().expect("a temporary directory");
     std::fs::write(dir.path().join("case.toml"), over_idle(scenario)).expect("writable");
     measure(dir.path(), &format!("run case.toml {options}")).remove(0)
@@ -28,13 +32,13 @@ fn a_join_transfers_the_state_at_the_link_rate() {
         {
             let options = format!("{backend} {variant} --set network.rate={mbit}mbit");
             let result = catch_up(JOIN, &options);
-            let bytes = count(&result["metrics"]["catch-up-bytes-p50"]);
-            let time_us = micros(&result["metrics"]["catch-up-p50"]);
+            let bytes = result.count(metric::CATCH_UP_BYTES);
+            let time_us = result.micros(metric::CATCH_UP);
             let transfer_us = STATE_BYTES * 8 / mbit;
 
             // Headers, acknowledgments and handshakes come on top of the state.
-            assert!((STATE_BYTES..STATE_BYTES * 5 / 4).contains(&bytes), "{options}: {result}");
-            assert!((transfer_us..transfer_us * 5 / 4 + wait_us).contains(&time_us), "{options}: {result}");
+            assert!((STATE_BYTES..STATE_BYTES * 5 / 4).contains(&bytes), "{options}: {result:?}");
+            assert!((transfer_us..transfer_us * 5 / 4 + wait_us).contains(&time_us), "{options}: {result:?}");
         }
     }
 }
@@ -42,7 +46,7 @@ fn a_join_transfers_the_state_at_the_link_rate() {
 #[test]
 fn the_state_counts_on_a_network_without_latency() {
     let result = catch_up(JOIN, "--on sim --fidelity message --set network.latency=0s");
-    assert!(count(&result["metrics"]["catch-up-bytes-p50"]) >= STATE_BYTES, "{result}");
+    assert!(result.count(metric::CATCH_UP_BYTES) >= STATE_BYTES, "{result:?}");
 }
 
 #[test]
@@ -59,11 +63,11 @@ fault = [
 ]
 "#;
     let [one, three] = [1, 3].map(|threads| catch_up(SCENARIO, &format!("--on sim --threads {threads}")));
-    for name in ["catch-up-mean", "catch-up-bytes-mean"] {
-        assert_eq!(number(&one["metrics"][name]), number(&three["metrics"][name]));
+    for metric in [metric::CATCH_UP.at(Statistic::Mean), metric::CATCH_UP_BYTES.at(Statistic::Mean)] {
+        assert_eq!(one.number(metric), three.number(metric));
     }
-    assert_eq!(count(&one["samples"]["catch-up-bytes"]["observed"]), 10 + 3, "{one}");
-    assert_eq!(count(&one["details"]["nodes_still_behind"]), 0, "{one}");
+    assert_eq!(one.samples(metric::CATCH_UP_BYTES).observed, 10 + 3, "{one:?}");
+    assert_eq!(one.details.nodes_still_behind, 0, "{one:?}");
 }
 
 #[test]
@@ -82,6 +86,6 @@ fault = [
     assert_eq!(output(dir.path(), "run case.toml --on sim --quiet --out out").status.code(), Some(1));
 
     let result = result(&dir.path().join("out"));
-    assert_eq!(count(&result["details"]["nodes_still_behind"]), 1);
-    assert!(codes(&result).contains(&"not-converged"));
+    assert_eq!(result.details.nodes_still_behind, 1);
+    assert!(result.warns("not-converged"));
 }

@@ -1,6 +1,12 @@
 //! Simulated joins, leaves, restarts and clock errors on the command line.
 
-use crate::support::{codes, count, micros, number, run, summary};
+use rumormill_results::{Statistic, metric};
+
+use crate::{
+    common::Warnings,
+    measured::{Measured, Simulated},
+    support::{run, summary},
+};
 
 /// All kinds of changes together, on a network with packet loss.
 const SCENARIO: &str = r#"
@@ -56,11 +62,7 @@ workload = { joins_per_second = 0.5, leaves_per_second = 0.5, values = "random" 
     {
         let retention = format!("node.expire_after={retention}");
         run(dir.path(), SCENARIO, &["--duration", duration, "--set", &retention]);
-        assert_eq!(
-            codes(&summary(&dir.path().join("out"))).contains(&"drift"),
-            drifts,
-            "{duration}, {retention}"
-        );
+        assert_eq!(summary(&dir.path().join("out")).warns("drift"), drifts, "{duration}, {retention}");
     }
 }
 
@@ -89,8 +91,8 @@ nodes = 8
 
     let dir = tempfile::tempdir().expect("a temporary directory");
     for seed in ["1", "2", "3"] {
-        let membership = run(dir.path(), SCENARIO, &["--seed", seed])["details"]["membership"].clone();
-        assert_eq!(count(&membership["alive_entries"]), 69 * 69, "{membership}");
+        let membership = run(dir.path(), SCENARIO, &["--seed", seed]).details.membership;
+        assert_eq!(membership.alive_entries, 69 * 69, "{membership:?}");
     }
 }
 
@@ -115,9 +117,8 @@ nodes = 20
     let dir = tempfile::tempdir().expect("a temporary directory");
     for strategy in ["rumor", "delta-tree"] {
         let variant = run(dir.path(), SCENARIO, &["--sync", strategy]);
-        let suspected = &variant["metrics"]["false-suspicions"];
-        let dropped = &variant["metrics"]["dropped"];
-        assert_eq!((count(suspected), count(dropped)), (0, 0), "{strategy}");
+        assert_eq!(variant.count(metric::FALSE_SUSPICIONS), 0, "{strategy}");
+        assert_eq!(variant.count(metric::DROPPED), 0, "{strategy}");
     }
 }
 
@@ -141,7 +142,7 @@ measure = "4s"
 "#;
 
     let dir = tempfile::tempdir().expect("a temporary directory");
-    assert_eq!(count(&run(dir.path(), SCENARIO, &[])["metrics"]["dropped"]), 0);
+    assert_eq!(run(dir.path(), SCENARIO, &[]).count(metric::DROPPED), 0);
 }
 
 /// A restarted node must learn about other restarts, and about nodes that died while it was down.
@@ -171,12 +172,9 @@ nodes = 3
 
     let dir = tempfile::tempdir().expect("a temporary directory");
     for seed in ["1", "2", "3"] {
-        let membership = run(dir.path(), SCENARIO, &["--seed", seed])["details"]["membership"].clone();
-        assert_eq!(count(&membership["alive_entries"]), 37 * 37, "{membership}");
-        assert_eq!(
-            count(&membership["stale_generation_entries"]) + count(&membership["undetected_dead_entries"]),
-            0
-        );
+        let membership = run(dir.path(), SCENARIO, &["--seed", seed]).details.membership;
+        assert_eq!(membership.alive_entries, 37 * 37, "{membership:?}");
+        assert_eq!(membership.stale_generation_entries + membership.undetected_dead_entries, 0);
     }
 }
 
@@ -188,28 +186,18 @@ fn results_do_not_depend_on_threads() {
         let mut hashes = Vec::new();
         for threads in numbers {
             let variant = run(dir.path(), SCENARIO, &["--fidelity", fidelity, "--threads", threads]);
-            hashes.push(variant["event_hash"].clone());
+            hashes.push(variant.event_hash().to_owned());
 
-            let membership = &variant["details"]["membership"];
-            assert!(count(&variant["details"]["joined_nodes"]) > 15, "{variant}");
-            assert!(count(&variant["details"]["departed_nodes"]) > 3, "{variant}");
-            assert_eq!(
-                count(&membership["unknown_entries"]) + count(&membership["undetected_dead_entries"]),
-                0
-            );
-            assert_eq!(
-                count(&membership["alive_entries"]),
-                count(&membership["observers"]).pow(2),
-                "{membership}"
-            );
-            assert_eq!(count(&variant["metrics"]["undelivered"]), 0);
-            assert_eq!(count(&variant["metrics"]["undetected"]), 0);
+            let membership = &variant.details.membership;
+            assert!(variant.details.joined_nodes > 15, "{variant:?}");
+            assert!(variant.details.departed_nodes > 3, "{variant:?}");
+            assert_eq!(membership.unknown_entries + membership.undetected_dead_entries, 0);
+            assert_eq!(membership.alive_entries, membership.observers.pow(2), "{membership:?}");
+            assert_eq!(variant.count(metric::UNDELIVERED), 0);
+            assert_eq!(variant.count(metric::UNDETECTED), 0);
         }
 
-        assert!(
-            hashes.windows(2).all(|two| two[0] == two[1] && two[0].is_string()),
-            "{fidelity}: {hashes:?}"
-        );
+        assert!(hashes.windows(2).all(|two| two[0] == two[1]), "{fidelity}: {hashes:?}");
     }
 }
 
@@ -225,18 +213,18 @@ fn a_join_storm_heals_with_both_fidelities() {
         let variant = run(dir.path(), storm, &["--fidelity", fidelity]);
         assert_eq!(
             (
-                count(&variant["samples"]["join-propagation"]["observed"]),
-                count(&variant["samples"]["join-discovery"]["observed"])
+                variant.samples(metric::JOIN_PROPAGATION).observed,
+                variant.samples(metric::JOIN_DISCOVERY).observed
             ),
             (30, 30)
         );
-        assert_eq!(count(&variant["details"]["membership"]["alive_entries"]), 3_600);
+        assert_eq!(variant.details.membership.alive_entries, 3_600);
 
-        let healed = count(&variant["details"]["faults"][0]["healed_us"]);
+        let healed = variant.details.faults[0].healed_us.expect("it healed");
         // Old and new nodes must know each other.
         assert!(
-            healed >= micros(&variant["metrics"]["join-propagation-max"]).saturating_sub(1_000),
-            "{variant}"
+            healed >= variant.micros(metric::JOIN_PROPAGATION.at(Statistic::Max)).saturating_sub(1_000),
+            "{variant:?}"
         );
         healed
     });
@@ -266,7 +254,7 @@ nodes = [5]
 "#;
 
     let dir = tempfile::tempdir().expect("a temporary directory");
-    let last_us = micros(&run(dir.path(), SCENARIO, &[])["metrics"]["leave-propagation-max"]);
+    let last_us = run(dir.path(), SCENARIO, &[]).micros(metric::LEAVE_PROPAGATION.at(Statistic::Max));
     assert!((500_000..1_000_000).contains(&last_us), "{last_us}");
 }
 
@@ -295,10 +283,10 @@ nodes = [7]
     let dir = tempfile::tempdir().expect("a temporary directory");
     let variant = run(dir.path(), SCENARIO, &[]);
     // The node can join only after the partition, which ends 40 s after the restart.
-    let partition = count(&variant["details"]["faults"][0]["healed_us"]);
-    let restart = count(&variant["details"]["faults"][1]["healed_us"]);
-    assert!(partition > 0, "{}", variant["details"]["faults"]);
-    assert_eq!(restart, partition + 40_000_000, "{}", variant["details"]["faults"]);
+    let partition = variant.details.faults[0].healed_us.expect("it healed");
+    let restart = variant.details.faults[1].healed_us.expect("it healed");
+    assert!(partition > 0, "{:?}", variant.details.faults);
+    assert_eq!(restart, partition + 40_000_000, "{:?}", variant.details.faults);
 }
 
 /// Nodes are down for 2 minutes, and each protocol needs some time to declare them dead.
@@ -321,17 +309,18 @@ nodes = 4
     let dir = tempfile::tempdir().expect("a temporary directory");
     for protocol in ["memberlist", "rumormill", "foca", "cassandra", "all-to-all"] {
         let churn = run(dir.path(), SCENARIO, &["--protocol", protocol]);
-        assert_eq!(churn["samples"]["restart-missing"]["observed"], 4, "{protocol}: {churn}");
+        assert_eq!(churn.samples(metric::RESTART_MISSING).observed, 4, "{protocol}: {churn:?}");
 
         // Detection takes less than half of the 2-minute downtime, and rejoining a few seconds.
-        assert!(number(&churn["metrics"]["restart-missing-p50"]) > 60.0, "{protocol}: {churn}");
-        assert!(number(&churn["metrics"]["restart-missing-max"]) < 129.5, "{protocol}: {churn}");
+        assert!(churn.number(metric::RESTART_MISSING) > 60.0, "{protocol}: {churn:?}");
+        assert!(churn.number(metric::RESTART_MISSING.at(Statistic::Max)) < 129.5, "{protocol}: {churn:?}");
     }
 
     let leave = ["--protocol", "memberlist", "--set", "node.preset=consul", "--set", "fault.kind=leave"];
     let churn = run(dir.path(), SCENARIO, &leave);
-    let missing = ["restart-missing-mean", "restart-missing-max"].map(|name| micros(&churn["metrics"][name]));
-    assert!(missing.iter().all(|us| us.abs_diff(120_000_000) < 2_000_000), "{churn}");
+    let missing = [metric::RESTART_MISSING.at(Statistic::Mean), metric::RESTART_MISSING.at(Statistic::Max)]
+        .map(|metric| churn.micros(metric));
+    assert!(missing.iter().all(|us| us.abs_diff(120_000_000) < 2_000_000), "{churn:?}");
 }
 
 /// docker/libnetwork#2134: all seed nodes restart together, and find only each other.
@@ -359,8 +348,8 @@ nodes = [0, 1, 2]
     let views = |options: &[&str]| {
         let variant = run(dir.path(), SCENARIO, options);
         (
-            count(&variant["details"]["membership"]["alive_entries"]),
-            variant["conditions"]["caveats"].to_string().contains("others stand in"),
+            variant.details.membership.alive_entries,
+            variant.conditions.caveats.iter().any(|caveat| caveat.contains("others stand in")),
         )
     };
     assert_eq!(views(&[]), (18, false), "each node knows its own three");
@@ -387,12 +376,12 @@ nodes = [0, 1, 2, 3]
 
     let dir = tempfile::tempdir().expect("a temporary directory");
     for seed in 1..=10 {
-        let election = run(dir.path(), SCENARIO, &["--seed", &seed.to_string()])["metrics"].take();
-        assert_eq!(count(&election["elections"]), 1, "seed {seed}: {election}");
-        let without = micros(&election["leaderless"]);
-        let until_all = micros(&election["election-latency-max"]);
+        let election = run(dir.path(), SCENARIO, &["--seed", &seed.to_string()]);
+        assert_eq!(election.count(metric::ELECTIONS), 1, "seed {seed}: {election:?}");
+        let without = election.micros(metric::LEADERLESS);
+        let until_all = election.micros(metric::ELECTION_LATENCY.at(Statistic::Max));
         // The new leader asks the others again after a quarter of its lease of 4 s.
-        assert!(until_all < without + 1_200_000, "seed {seed}: {election}");
+        assert!(until_all < without + 1_200_000, "seed {seed}: {election:?}");
     }
 }
 
@@ -420,8 +409,8 @@ direction = "in"
 
     let dir = tempfile::tempdir().expect("a temporary directory");
     let result = run(dir.path(), SCENARIO, &["--seed", "1"]);
-    assert_eq!(result["samples"]["delivery"]["missing"], 0);
-    assert_eq!(result["metrics"]["undelivered"], 0.0);
+    assert_eq!(result.samples[metric::DELIVERY.base_name].missing, 0);
+    assert_eq!(result.number(metric::UNDELIVERED), 0.0);
 }
 
 /// Two nodes hold 1 MB of state. One restarts and has to fetch it all over a 1 Mbit/s link.
@@ -446,12 +435,12 @@ nodes = [1]
 
     let dir = tempfile::tempdir().expect("a temporary directory");
     for options in [["--fidelity", "message"], ["--fidelity", "quic"], ["--protocol", "all-to-all"]] {
-        let data = run(dir.path(), SCENARIO, &options)["metrics"]["catch-up-max"].take();
-        assert!((8_000_000..13_000_000).contains(&micros(&data)), "{options:?}: {data}");
+        let time_us = run(dir.path(), SCENARIO, &options).micros(metric::CATCH_UP.at(Statistic::Max));
+        assert!((8_000_000..13_000_000).contains(&time_us), "{options:?}: {time_us}");
     }
 
-    let data = run(dir.path(), SCENARIO, &["--protocol", "foca"])["metrics"]["catch-up-p50"].take();
-    assert!(data.is_null(), "foca keeps no state: {data}");
+    let foca = run(dir.path(), SCENARIO, &["--protocol", "foca"]);
+    assert_eq!(foca.metrics.number(metric::CATCH_UP), None, "foca keeps no state");
 }
 
 /// Two nodes cannot reach each other, but a third one reaches both.
@@ -464,7 +453,7 @@ fn a_partition_between_two_nodes_causes_no_suspicion() {
              [phases]\nmeasure = \"250s\"\n[[fault]]\nat = \"5s\"\n\
              kind = \"partition\"\nfor = \"4m\"\nbetween = [[1], [2]]\n"
         );
-        let detection = run(dir.path(), &scenario, &[])["metrics"].take();
-        assert_eq!(count(&detection["false-suspicions"]), 0, "{nodes} nodes: {detection}");
+        let detection = run(dir.path(), &scenario, &[]);
+        assert_eq!(detection.count(metric::FALSE_SUSPICIONS), 0, "{nodes} nodes: {detection:?}");
     }
 }

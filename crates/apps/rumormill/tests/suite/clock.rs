@@ -2,22 +2,19 @@
 
 use std::fs;
 
-use serde_json::Value;
+use rumormill_results::{Metric, Run, Statistic, metric};
+use rumormill_scenario::Clock;
 
 use crate::{
+    common::Warnings,
+    measured::Measured,
     process::clean_command,
-    support::{
-        binary, codes, command, count, measure, normalized_stdout, output, report_skipped, result, results,
-    },
+    support::{binary, command, measure, normalized_stdout, output, report_skipped, result, results},
 };
 
-const BANDWIDTH: &str = "/metrics/bandwidth-mean";
-const CONVERGENCE: &str = "/metrics/convergence-p50";
-
 /// The relative difference of a metric between two runs.
-fn difference(runs: &[Value], path: &str) -> f64 {
-    let number = |variant: &Value| variant.pointer(path).and_then(Value::as_f64).expect("a number");
-    (number(&runs[0]) / number(&runs[1]) - 1.0).abs()
+fn difference(runs: &[Run], metric: Metric) -> f64 {
+    (runs[0].number(metric) / runs[1].number(metric) - 1.0).abs()
 }
 
 #[test]
@@ -30,11 +27,8 @@ fn stepped_nodes_agree_with_simulated_packets() {
             dir.path(),
             &format!("compare --on sim,local --fidelity quic --nodes 20 --set phases.warm_up=1s {network}"),
         );
-        assert_eq!(
-            (&both[0]["conditions"]["clock"], &both[1]["conditions"]["clock"]),
-            (&Value::Null, &"stepped".into())
-        );
-        for metric in [BANDWIDTH, CONVERGENCE, "/metrics/detection-p50"] {
+        assert_eq!([both[0].conditions.clock, both[1].conditions.clock], [None, Some(Clock::Stepped)]);
+        for metric in [metric::BANDWIDTH, metric::CONVERGENCE, metric::DETECTION] {
             assert!(difference(&both, metric) < 0.02, "{network}: {metric}");
         }
     }
@@ -46,9 +40,9 @@ fn simulated_messages_recover_from_loss_like_packets_but_warn() {
     let lossy = "run --on sim --fidelity message,quic --preset writes --nodes 40 \
                  --set network.latency=20ms --set network.loss=3%";
     let both = measure(dir.path(), lossy);
-    assert!(difference(&both, CONVERGENCE) < 0.05, "{}", difference(&both, CONVERGENCE));
-    assert_eq!(codes(&both[0]), ["no-congestion-control"]);
-    assert!(!codes(&both[1]).contains(&"no-congestion-control"));
+    assert!(difference(&both, metric::CONVERGENCE) < 0.05, "{}", difference(&both, metric::CONVERGENCE));
+    assert_eq!(both[0].codes(), ["no-congestion-control"]);
+    assert!(!both[1].warns("no-congestion-control"));
 }
 
 #[test]
@@ -117,12 +111,12 @@ fn run_warms_up_until_the_traffic_with_writes_is_steady() {
     let run = |options| measure(dir.path(), &format!("run --on sim --nodes 50 {options}")).remove(0);
     let rare = "--sync delta-tree --rate 0.05 --duration 1m --value-size 10kB";
     let both = [run(rare.to_owned()), run(format!("{rare} --set phases.warm_up=2m"))];
-    assert!(difference(&both, BANDWIDTH) < 0.05, "{}", difference(&both, BANDWIDTH));
+    assert!(difference(&both, metric::BANDWIDTH) < 0.05, "{}", difference(&both, metric::BANDWIDTH));
 }
 
 /// Runs stepped nodes in a private network namespace after `setup` has configured its loopback interface.
 /// Returns `None` without the necessary privileges.
-fn on_loopback(setup: &str) -> Option<Value> {
+fn on_loopback(setup: &str) -> Option<Run> {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let script = format!(
         "ip link set lo up && {setup} && echo ready && \
@@ -140,20 +134,21 @@ fn stepped_clock_tolerates_loopback_delay_and_detects_loss() {
     let Some(baseline) = on_loopback("true") else {
         return report_skipped("network namespaces are unavailable");
     };
-    assert_eq!(count(&baseline["details"]["transport"]["kernel_drops"]), 0);
+    assert_eq!(baseline.details.transport.kernel_drops, 0);
 
     match on_loopback("tc qdisc add dev lo root tbf rate 20mbit burst 2kb limit 1mb") {
-        Some(slow) => assert_eq!(
-            (&slow["metrics"]["convergence-mean"], &slow["details"]["transport"]),
-            (&baseline["metrics"]["convergence-mean"], &baseline["details"]["transport"])
-        ),
+        Some(slow) => {
+            let mean = metric::CONVERGENCE.at(Statistic::Mean);
+            assert_eq!(slow.number(mean), baseline.number(mean));
+            assert_eq!(slow.details.transport, baseline.details.transport);
+        }
         None => report_skipped("this kernel cannot delay packets"),
     }
 
     let firewall = "nft 'add table ip t; add chain ip t c { type filter hook input priority 0; }; \
                     add rule ip t c numgen inc mod 50 0 drop'";
     match on_loopback(firewall) {
-        Some(lossy) => assert_eq!(lossy["warnings"][0]["code"], "kernel-drops"),
+        Some(lossy) => assert_eq!(lossy.codes()[0], "kernel-drops"),
         None => report_skipped("this kernel has no firewall"),
     }
 }
@@ -175,9 +170,6 @@ fn parallel_runs_match_kernel_counters() {
     let runs = results(&dir.path().join("out"));
     assert_eq!(runs.len(), 12);
     for run in runs {
-        assert_eq!(
-            count(&run["metrics"]["kernel-total"]),
-            run["details"]["transport"]["submitted_wire_bytes"]
-        );
+        assert_eq!(run.count(metric::KERNEL_TOTAL), run.details.transport.submitted_wire_bytes);
     }
 }

@@ -3,9 +3,8 @@
 use std::process::Output;
 
 use rumormill_protocol::SubjectKind;
-use serde_json::Value;
 
-use crate::support;
+use crate::{common::Json, support};
 
 /// Runs a command line in an empty directory.
 fn rumormill(line: &str, log_filter: &str) -> Output {
@@ -20,8 +19,8 @@ fn printed(line: &str, code: i32) -> String {
     String::from_utf8(output.stdout).expect("text")
 }
 
-fn json(line: &str, code: i32) -> Value {
-    serde_json::from_str(&printed(line, code)).expect("only JSON")
+fn json(line: &str, code: i32) -> Json {
+    Json::parse(printed(line, code))
 }
 
 #[test]

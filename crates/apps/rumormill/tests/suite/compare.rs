@@ -7,13 +7,15 @@ use rand::{
     seq::{IndexedRandom, SliceRandom},
 };
 use rumormill_protocol::seeded_rng;
-use serde_json::Value;
+use rumormill_results::{Metric, MetricGroup, Row, Run, Statistic, metric};
+use rumormill_scenario::Clock;
 
 use crate::{
+    common::Json,
+    measured::Measured,
     process::clean_command,
     support::{
-        bandwidth_by_type, binary, measure, normalized_stdout, number, raw_command, read_json, results,
-        summary,
+        bandwidth_by_type, binary, measure, normalized_stdout, raw_command, read_json, results, summary,
     },
 };
 
@@ -31,23 +33,21 @@ fn real_nodes_have_the_same_writes_and_crashes_in_all_variants() {
     assert_eq!(stderr, "");
 
     let out = dir.path().join("result");
-    let result = read_json(&out.join("delta-r1/result.json"));
-    assert_eq!(
-        (&result["schema_version"], &result["conditions"]["backend"], &result["seed"]),
-        (&7.into(), &"local".into(), &1.into())
-    );
+    let result: Json = read_json(&out.join("delta-r1/result.json"));
+    assert_eq!(result["schema_version"], 7);
+    assert_eq!(result["conditions"]["backend"], "local");
+    assert_eq!(result["seed"], 1);
 
     let variants = results(&out);
-    let names: Vec<_> =
-        variants.iter().map(|variant| variant["labels"]["variant"].as_str().expect("a name")).collect();
+    let names: Vec<_> = variants.iter().map(|variant| variant.labels.variant.as_str()).collect();
     assert_eq!(names, ["full", "digest", "delta", "delta-tree"]);
     for variant in &variants {
-        assert_eq!(variant["conditions"]["nodes"], 6);
-        assert_eq!(variant["conditions"]["clock"], "stepped");
-        assert_eq!(variant["metrics"]["failures"], 1.0);
-        assert_eq!(variant["metrics"]["writes"], 30.0);
+        assert_eq!(variant.conditions.nodes, 6);
+        assert_eq!(variant.conditions.clock, Some(Clock::Stepped));
+        assert_eq!(variant.number(metric::FAILURES), 1.0);
+        assert_eq!(variant.number(metric::WRITES), 30.0);
 
-        let [payload, wire] = ["payload", "bandwidth-mean"].map(|name| number(&variant["metrics"][name]));
+        let [payload, wire] = [metric::PAYLOAD, metric::BANDWIDTH].map(|metric| variant.number(metric));
         assert!(0.0 < payload && payload < wire);
         let sum: f64 = bandwidth_by_type(variant).iter().map(|(_, rate)| rate).sum();
         assert!(is_near(sum, wire, 1e-6), "message types add up to {sum}, but the wire carried {wire}");
@@ -66,13 +66,13 @@ fn is_near(value: f64, expected: f64, fraction: f64) -> bool {
 }
 
 /// The variants of a simulated comparison.
-fn simulated(options: &str) -> Vec<Value> {
+fn simulated(options: &str) -> Vec<Run> {
     let dir = tempfile::tempdir().expect("a temporary directory");
     measure(dir.path(), &format!("compare --on sim {options}"))
 }
 
-fn bandwidth(variant: &Value) -> f64 {
-    number(&variant["metrics"]["bandwidth-mean"])
+fn bandwidth(variant: &Run) -> f64 {
+    variant.number(metric::BANDWIDTH)
 }
 
 /// Models push-pull gossip over four random rings, where each node syncs with one neighbor per second.
@@ -116,11 +116,11 @@ fn the_periodic_variants_converge_like_a_model_of_push_and_pull() {
         let small = "--values random --value-size 8B --state-size 8B --rate 5 --duration 10s --set \
             phases.crash_round=false";
         for variant in simulated(&format!("--sync full,digest,delta --nodes {nodes} {small}")) {
-            let seconds = number(&variant["metrics"]["convergence-p50"]);
+            let seconds = variant.number(metric::CONVERGENCE);
             assert!(
                 is_near(seconds, expected, 0.075),
                 "{nodes} nodes, {}: {seconds} for {expected}",
-                variant["labels"]["variant"]
+                variant.labels.variant
             );
         }
     }
@@ -134,7 +134,7 @@ fn full_state_crosses_a_link_in_both_directions_and_only_pushed_values_arrive_tw
     // 100 nodes have 8 values of 128 B each.
     assert!(is_near(bandwidth(full), 2.0 * 102_400.0, 0.15), "{}", bandwidth(full));
 
-    let copies = |variant: &Value| 1.0 + number(&variant["metrics"]["duplicates"]);
+    let copies = |variant: &Run| 1.0 + variant.number(metric::DUPLICATES);
     assert!(copies(delta) < 1.01, "{}", copies(delta));
     // A pushed value crosses each of the 4 links per node about once, unless a later write supersedes it
     // first.
@@ -151,7 +151,7 @@ fn the_ratio_depends_neither_on_the_seed_nor_on_a_longer_warm_up() {
             assert!(
                 is_near(bandwidth(other), bandwidth(baseline), 0.1),
                 "{options}, {}: {}",
-                baseline["labels"]["variant"],
+                baseline.labels.variant,
                 bandwidth(other)
             );
         }
@@ -163,11 +163,19 @@ fn the_crash_round_changes_only_detection() {
     let run = |options: &str| simulated(&format!("--sync delta-tree {options}")).remove(0);
     let with_rounds = run("");
     let without = run("--set phases.crash_round=false");
-    for block in ["bandwidth", "convergence", "churn", "consistency"] {
-        assert_eq!(with_rounds[block], without[block], "{block}");
+    // The machine's metrics differ between any two runs.
+    let is_unaffected =
+        |metric: &Metric| ![MetricGroup::Detection, MetricGroup::Machine].contains(&metric.group);
+    for metric in Metric::all().filter(is_unaffected) {
+        assert_eq!(with_rounds.metrics.get(metric), without.metrics.get(metric), "{metric}");
     }
-    assert_eq!(with_rounds["metrics"]["writes"], 350.0);
-    assert_eq!(with_rounds["samples"]["detection"]["observed"], 10);
+
+    for metric in [metric::BANDWIDTH, metric::CONVERGENCE, metric::DIVERGED] {
+        assert!(without.metrics.has(metric), "{metric}");
+    }
+    assert!(!without.metrics.has(metric::DETECTION));
+    assert_eq!(with_rounds.number(metric::WRITES), 350.0);
+    assert_eq!(with_rounds.samples(metric::DETECTION).observed, 10);
 }
 
 #[test]
@@ -176,8 +184,8 @@ fn each_variant_survives_writes_at_twice_link_capacity() {
         "--nodes 6 --values random --value-size 1kB --state-size 64kB --rate 250 --set network.rate=1mbit";
     let phases = "--duration 10s --set phases.cool_down=10m --set phases.crash_round=false";
     for variant in simulated(&format!("--sync full,digest,delta,delta-push {overload} {phases}")) {
-        assert_eq!(variant["metrics"]["undelivered"], 0.0, "{}", variant["labels"]["variant"]);
-        assert_eq!(variant["metrics"]["false-positives"], 0.0, "{}", variant["labels"]["variant"]);
+        assert_eq!(variant.number(metric::UNDELIVERED), 0.0, "{}", variant.labels.variant);
+        assert_eq!(variant.number(metric::FALSE_POSITIVES), 0.0, "{}", variant.labels.variant);
     }
 }
 
@@ -199,7 +207,7 @@ fn repetitions_keep_the_ratio_and_merge_their_histograms() {
             |name: &str| fs::read_to_string(dir.path().join("all").join(name)).expect("the file exists");
         let out = dir.path().join("all");
         let ratios: f64 = results(&out).chunks(2).map(|pair| bandwidth(&pair[0]) / bandwidth(&pair[1])).sum();
-        assert!(is_near(number(&summary(&out)["headline"]["ratio"]), ratios / 3.0, 1e-9), "{command}");
+        assert!(is_near(summary(&out).headline.expect("a headline").ratio, ratios / 3.0, 1e-9), "{command}");
         assert!(read("histograms/delta.convergence.hgrm").ends_with(" 300]\n"), "{command}");
     }
 }
@@ -214,11 +222,11 @@ fn a_digest_after_a_warm_boot_has_the_entropy_of_an_hour_of_writes() {
     };
 
     // A node takes part in two exchanges per second.
-    let bytes = number(&digest["metrics"]["bandwidth-for-digest"]) / 2.0;
+    let bytes = digest.number(metric::BANDWIDTH_FOR.of_type("digest")) / 2.0;
     // Each version has a Poisson distribution with the mean 3.6, and so an entropy of 2.9 bits.
     // Without compression it takes a byte.
     assert!((1_000.0 * 2.9 / 8.0..500.0).contains(&bytes), "{bytes}");
-    assert!(number(&digest["metrics"]["zstd-saved"]) > 0.4);
+    assert!(digest.number(metric::ZSTD_SAVED) > 0.4);
 }
 
 #[test]
@@ -227,15 +235,15 @@ fn tripling_the_default_duration_does_not_change_bandwidth() {
     let baseline = simulated("--nodes 40 --set phases.crash_round=false");
     let long = simulated("--nodes 40 --set phases.crash_round=false --duration 105s");
     for (baseline, long) in baseline.iter().zip(&long) {
-        assert!(is_near(bandwidth(baseline), bandwidth(long), 0.02), "{}", baseline["labels"]["variant"]);
+        assert!(is_near(bandwidth(baseline), bandwidth(long), 0.02), "{}", baseline.labels.variant);
     }
 }
 
 /// The rows of a simulation with the default repetitions.
-fn default_rows(line: &str) -> Vec<Value> {
+fn default_rows(line: &str) -> Vec<Row> {
     let dir = tempfile::tempdir().expect("a temporary directory");
     normalized_stdout(&mut raw_command(dir.path(), &format!("{line} --on sim --quiet --out out")), 0);
-    summary(&dir.path().join("out"))["rows"].as_array().expect("a list").clone()
+    summary(&dir.path().join("out")).rows
 }
 
 #[test]
@@ -245,19 +253,24 @@ fn a_row_is_the_same_alone_in_a_comparison_and_in_a_sweep() {
     let compared = &default_rows("compare --nodes 12 --rate 1")[2];
     let swept = &default_rows("run --sync delta --nodes 5,12 --rate 20,1")[3];
 
-    for metric in ["bandwidth-mean", "convergence-p50", "convergence-max", "writes"] {
-        assert!(alone["metrics"][metric].is_number(), "{metric}");
-        assert_eq!([&compared["metrics"][metric], &swept["metrics"][metric]], [&alone["metrics"][metric]; 2]);
+    for metric in
+        [metric::BANDWIDTH, metric::CONVERGENCE, metric::CONVERGENCE.at(Statistic::Max), metric::WRITES]
+    {
+        assert_eq!([compared.number(metric), swept.number(metric)], [alone.number(metric); 2], "{metric}");
     }
-    assert_eq!(compared["metrics"]["detection-p50"], alone["metrics"]["detection-p50"]);
-    assert_eq!([alone, compared, swept].map(|row| row["samples"]["crashes"].clone()), [3, 3, 3]);
+    assert_eq!(compared.number(metric::DETECTION), alone.number(metric::DETECTION));
+    assert_eq!([alone, compared, swept].map(|row| row.samples.crashes), [3, 3, 3]);
 }
 
 #[test]
 fn only_small_and_short_scenarios_run_three_times() {
     for options in ["--nodes 300,301 --duration 1s", "--nodes 2 --set phases.measure=5m,301s"] {
         let rows = default_rows(&format!("run --preset idle {options}"));
-        assert_eq!([0, 1].map(|row| rows[row]["samples"]["runs"].clone()), [3, 1], "{options}");
-        assert_eq!([0, 1].map(|row| rows[row]["stddev"].is_object()), [true, false], "{options}");
+        assert_eq!([0, 1].map(|row| rows[row].samples.runs), [3, 1], "{options}");
+        assert_eq!(
+            [0, 1].map(|row| rows[row].value(metric::BANDWIDTH).stddev.is_some()),
+            [true, false],
+            "{options}"
+        );
     }
 }

@@ -2,35 +2,39 @@
 
 use std::fs;
 
-use crate::support::{assert_errors, codes, measure, number};
+use rumormill_results::metric;
+
+use crate::{
+    common::Warnings,
+    measured::Measured,
+    support::{assert_errors, measure},
+};
 
 /// The bytes that carry writes in the second of two runs, relative to the first.
-fn ratio(options: &str) -> f64 {
+fn ratio(sync: &str, options: &str) -> f64 {
     let dir = tempfile::tempdir().expect("a temporary directory");
-    let line = format!("run -n 20 -d 5s --sync delta-tree --set phases.crash_round=false {options}");
+    let line = format!("run -n 20 -d 5s --sync {sync} --set phases.crash_round=false {options}");
     let runs = measure(dir.path(), &line);
-    let [first, second] = [0, 1].map(|run| &runs[run]["metrics"]);
-
-    assert_eq!(first["state"], second["state"]);
-    assert_eq!([number(&second["diverged"]), number(&second["lost-keys"])], [0.0, 0.0]);
-    number(&second["bandwidth-for-delta"]) / number(&first["bandwidth-for-delta"])
+    let [first, second] = &runs[..] else { panic!("two runs") };
+    assert_eq!(first.number(metric::STATE), second.number(metric::STATE));
+    assert_eq!([second.number(metric::DIVERGED), second.number(metric::LOST_KEYS)], [0.0, 0.0]);
+    let deltas = metric::BANDWIDTH_FOR.of_type("delta");
+    second.number(deltas) / first.number(deltas)
 }
 
 #[test]
 fn a_dictionary_shrinks_single_records_on_every_backend() {
-    assert!(ratio("--on sim --set node.compression=zstd,dictionary") < 0.6);
-    assert!(ratio("--on sim --set node.compression=zstd,dictionary --values random") < 1.02);
-    assert!((ratio("--on sim,local --set node.compression=dictionary") - 1.0).abs() < 0.03);
+    assert!(ratio("delta-tree", "--on sim --set node.compression=zstd,dictionary") < 0.6);
+    assert!(ratio("delta-tree", "--on sim --set node.compression=zstd,dictionary --values random") < 1.02);
+    assert!((ratio("delta-tree", "--on sim,local --set node.compression=dictionary") - 1.0).abs() < 0.03);
 }
 
 #[test]
 fn a_patch_costs_about_as_much_as_its_change() {
     let options = "--on sim --values random --value-size 2kB --set node.patches=false,true";
-    assert!((0.05..0.08).contains(&ratio(&format!("{options} --change 5%"))));
-    assert!(
-        (0.05..0.08).contains(&ratio(&format!("{options} --change 5% --sync delta --writers 1 --rate 100")))
-    );
-    assert_eq!(ratio(options), 1.0);
+    assert!((0.05..0.08).contains(&ratio("delta-tree", &format!("{options} --change 5%"))));
+    assert!((0.05..0.08).contains(&ratio("delta", &format!("{options} --change 5% --writers 1 --rate 100"))));
+    assert_eq!(ratio("delta-tree", options), 1.0);
 }
 
 #[test]
@@ -45,7 +49,7 @@ fn a_sample_that_the_dictionary_memorizes_gets_a_warning() {
         dir.path(),
         "run --on sim -n 10 -d 5s --values values --set node.compression=zstd,dictionary",
     );
-    assert_eq!([0, 1].map(|run| codes(&runs[run]).contains(&"small-training-set")), [false, true]);
+    assert_eq!([0, 1].map(|run| runs[run].warns("small-training-set")), [false, true]);
 }
 
 #[test]

@@ -2,10 +2,13 @@
 
 use std::fs;
 
-use serde_json::{Value, json};
+use rumormill_results::{NotChecked, Run, metric};
 use tempfile::TempDir;
 
-use crate::support::{command, count, normalized_stdout, output, over_idle, result, run, simulate, summary};
+use crate::{
+    measured::Measured,
+    support::{command, normalized_stdout, output, over_idle, result, run, simulate, summary},
+};
 
 /// Node 4 misses a write, and the writer crashes. Nodes of `all-to-all` do not forward writes.
 const MISSED_WRITE: &str = r#"
@@ -16,8 +19,8 @@ write = [{at = "2s", node = 5}]
 fault = [{at = "1s", kind = "partition", for = "5s", nodes = [4]}, {at = "4s", kind = "crash", nodes = [5]}]
 "#;
 
-fn is_intact(result: &Value) -> bool {
-    result["metrics"]["diverged"] == 0.0 && result["metrics"]["lost-keys"] == 0.0
+fn is_intact(result: &Run) -> bool {
+    result.number(metric::DIVERGED) == 0.0 && result.number(metric::LOST_KEYS) == 0.0
 }
 
 #[test]
@@ -51,8 +54,9 @@ fn only_checked_and_equal_state_passes_a_threshold() {
 
     for (protocol, diverged) in [("all-to-all", Some(1.0)), ("foca", None)] {
         normalized_stdout(&mut command(dir.path(), &format!("{arguments} {protocol}")), 1);
-        let check = &summary(&dir.path().join("out"))["thresholds"][0]["checks"][0];
-        assert_eq!((&check["passed"], check["value"].as_f64()), (&json!(false), diverged), "{protocol}");
+        let check = &summary(&dir.path().join("out")).thresholds[0].checks[0];
+        assert!(!check.passed, "{protocol}");
+        assert_eq!(check.value, diverged, "{protocol}");
     }
 }
 
@@ -142,8 +146,8 @@ fn writes_in_flight_are_not_reported_as_divergence() {
     let scenario = "cluster.nodes = 5\nworkload.writes_per_second = 50\nnetwork.latency = \
         '200ms'\nphases.cool_down = '0s'";
     let result = run(dir.path(), scenario, &[]);
-    assert_eq!(result["details"]["not_checked"], "writes-missing");
-    assert!(result["metrics"]["diverged"].is_null() && result["metrics"]["lost-keys"].is_null());
+    assert_eq!(result.details.not_checked, Some(NotChecked::WritesMissing));
+    assert!(!result.metrics.has(metric::DIVERGED) && !result.metrics.has(metric::LOST_KEYS));
 }
 
 #[test]
@@ -161,7 +165,7 @@ fn slow_clusters_drain_until_they_converge() {
     for scenario in scenarios {
         let variant = run(dir.path(), &format!("cluster.nodes = 6\n{scenario}"), &[]);
         assert!(is_intact(&variant), "{scenario}");
-        assert_eq!(variant["metrics"]["undelivered"], 0.0, "{scenario}");
+        assert_eq!(variant.number(metric::UNDELIVERED), 0.0, "{scenario}");
     }
 }
 
@@ -171,8 +175,8 @@ fn writes_that_outlast_the_drain_are_undelivered_but_not_diverged() {
     let scenario = "cluster.nodes = 3\nworkload.writes_per_second = 1\nphases.warm_up = '1s'\n\
         node = {sync = 'delta', sync_interval = '1day'}";
     let variant = run(dir.path(), scenario, &[]);
-    assert_eq!(variant["details"]["not_checked"], "writes-missing");
-    assert!(count(&variant["metrics"]["undelivered"]) > 0);
+    assert_eq!(variant.details.not_checked, Some(NotChecked::WritesMissing));
+    assert!(variant.count(metric::UNDELIVERED) > 0);
 }
 
 #[test]
@@ -181,7 +185,11 @@ fn congestion_collapse_is_not_divergence() {
     for (out, cause) in [("slow", "network.rate=8kbit --fidelity message"), ("lossy", "network.loss=80%")] {
         let options = format!("--nodes 6 --sync delta-push --set {cause} --repetitions 1");
         output(dir.path(), &format!("run --on sim {options} --out {out}"));
-        assert_eq!(result(&dir.path().join(out))["details"]["not_checked"], "writes-missing", "{cause}");
+        assert_eq!(
+            result(&dir.path().join(out)).details.not_checked,
+            Some(NotChecked::WritesMissing),
+            "{cause}"
+        );
     }
 }
 

@@ -1,13 +1,17 @@
 //! The crash round after faults and churn.
 
-use serde_json::Value;
+use rumormill_results::{Run, metric};
 
-use crate::support::{codes, command, count, normalized_stdout, number, result};
+use crate::{
+    common::Warnings,
+    measured::Measured,
+    support::{command, normalized_stdout, result},
+};
 
 const PAUSE: &str = "--set fault=[{at='1s',kind='pause',nodes=1,for='12s'}]";
 const ENABLED: &str = "--set phases.crash_round=true";
 
-fn run(options: &str) -> (String, Value) {
+fn run(options: &str) -> (String, Run) {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let line = format!("run --on sim --nodes 20 --duration 15s --rate 2 --out out {options}");
     let text = normalized_stdout(&mut command(dir.path(), &line), 0);
@@ -17,17 +21,14 @@ fn run(options: &str) -> (String, Value) {
 #[test]
 fn a_fault_replaces_the_round_unless_it_is_enabled() {
     let (text, without) = run(PAUSE);
-    assert!(
-        text.contains("phases.crash_round") && without["metrics"].get("detection-p50").is_none(),
-        "{text}"
-    );
+    assert!(text.contains("phases.crash_round") && !without.metrics.has(metric::DETECTION), "{text}");
 
     let (text, with) = run(&format!("{PAUSE} {ENABLED}"));
     assert!(!text.contains("phases.crash_round"), "{text}");
-    assert_eq!(with["samples"]["detection"]["observed"], 2);
-    assert_eq!(count(&with["metrics"]["false-positives"]), 1);
-    for name in ["bandwidth-mean", "convergence-p99", "recovery"] {
-        assert_eq!(number(&with["metrics"][name]), number(&without["metrics"][name]), "{name}");
+    assert_eq!(with.samples(metric::DETECTION).observed, 2);
+    assert_eq!(with.count(metric::FALSE_POSITIVES), 1);
+    for metric in [metric::BANDWIDTH, metric::CONVERGENCE_P99, metric::RECOVERY] {
+        assert_eq!(with.number(metric), without.number(metric), "{metric}");
     }
 }
 
@@ -40,9 +41,10 @@ fn the_round_covers_the_nodes_that_are_up_and_keeps_earlier_crashes() {
         ("kind='crash',nodes=2", 3, 2 * 18 + 17),
     ] {
         let (_, run) = run(&format!("--set fault=[{{at='1s',{fault}}}] {ENABLED}"));
-        assert_eq!(run["samples"]["detection"]["observed"], crashes, "{fault}");
-        assert_eq!(run["samples"]["detection-per-observer"]["observed"], detections, "{fault}");
-        let counts = ["failures", "undetected", "false-positives"].map(|name| count(&run["metrics"][name]));
+        assert_eq!(run.samples(metric::DETECTION).observed, crashes, "{fault}");
+        assert_eq!(run.samples(metric::DETECTION_PER_OBSERVER).observed, detections, "{fault}");
+        let counts =
+            [metric::FAILURES, metric::UNDETECTED, metric::FALSE_POSITIVES].map(|metric| run.count(metric));
         assert_eq!(counts, [crashes, 0, 0], "{fault}");
     }
 }
@@ -55,6 +57,6 @@ fn a_skipped_round_passes_no_gate() {
     normalized_stdout(&mut command(dir.path(), &line), 3);
 
     let run = result(&dir.path().join("out"));
-    assert!(codes(&run).contains(&"no-crash-round"), "{run}");
-    assert_eq!(count(&run["metrics"]["failures"]), 0);
+    assert!(run.warns("no-crash-round"), "{run:?}");
+    assert_eq!(run.count(metric::FAILURES), 0);
 }

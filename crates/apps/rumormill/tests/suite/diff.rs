@@ -11,11 +11,16 @@ use rumormill::{
 };
 use rumormill_coordinator::NoProgress;
 use rumormill_node::{Config, Message, Node, NodeSettings};
+use rumormill_results::{Diagnostic, Metric, Run, VerdictStatus, metric};
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::support::{
-    assert_setting_differs, error_message, number, output, raw_command, read_json, run_directories, summary,
+use crate::{
+    common::Json,
+    measured::Measured,
+    support::{
+        assert_setting_differs, error_message, output, raw_command, read_json, run_directories, summary,
+    },
 };
 
 /// Our own node with deltas that are 20% larger.
@@ -97,8 +102,6 @@ impl Protocol for HeavierNode {
     }
 }
 
-const BANDWIDTH: &str = "bandwidth-mean";
-
 const WRITES: &str = "run --preset writes --values random --nodes 40 --seconds 15 --set workload.write_bytes=256 --on sim --quiet --overwrite";
 
 fn run(dir: &Path, options: &str, out: &str) {
@@ -115,8 +118,7 @@ fn run_heavier(dir: &Path, options: &str, out: &str) {
 
     for directory in run_directories(&dir.join(out)) {
         let file = directory.join("result.json");
-        let plain: rumormill_results::Run =
-            serde_json::from_slice(&fs::read(&file).expect("readable")).expect("a result");
+        let plain: Run = read_json(&file);
         let mut builder = registry.builder();
         builder.set("on=sim").expect("a backend");
         builder.overlay(&plain.origin.scenario_toml).expect("valid");
@@ -149,18 +151,22 @@ fn diff(dir: &Path, line: &str) -> (i32, String) {
 }
 
 /// The JSON output of a diff that exits with this code.
-fn diff_json(dir: &Path, line: &str, expected_code: i32) -> Value {
+fn diff_json(dir: &Path, line: &str, expected_code: i32) -> Json {
     let (code, text) = diff(dir, &format!("{line} --json"));
     assert_eq!(code, expected_code, "{line}: {text}");
-    serde_json::from_str(&text).expect("JSON and nothing else")
+    Json::parse(&text)
 }
 
-fn rows(diff: &Value) -> impl Iterator<Item = &Value> {
-    diff["diff"]["rows"].as_array().expect("a list").iter()
+fn rows(diff: &Json) -> impl Iterator<Item = &Json> {
+    diff["diff"]["rows"].items().iter()
 }
 
-fn metrics_with<'a>(diff: &'a Value, finding: &str) -> Vec<&'a str> {
-    rows(diff).filter(|row| row["finding"] == finding).filter_map(|row| row["metric"].as_str()).collect()
+fn row_metric(row: &Json) -> Metric {
+    Metric::find(row["metric"].text()).expect("a known metric")
+}
+
+fn metrics_with(diff: &Json, finding: &str) -> Vec<Metric> {
+    rows(diff).filter(|row| row["finding"] == finding).map(row_metric).collect()
 }
 
 #[test]
@@ -181,7 +187,7 @@ fn thresholds_apply_to_measured_values() {
     let dir = directory.path();
     for seed in [2, 3, 4] {
         let summary = summary(&dir.join(format!("seed-{seed}")));
-        let bandwidth = number(&summary["rows"][0]["metrics"][BANDWIDTH]);
+        let bandwidth = summary.rows[0].number(metric::BANDWIDTH);
         let thresholds =
             format!("--threshold bandwidth<={bandwidth}B/s --threshold bandwidth>={bandwidth}B/s");
         let (code, text) = diff(dir, &format!("seed-1 seed-{seed} {thresholds}"));
@@ -203,20 +209,18 @@ fn a_threshold_applies_to_each_variant() {
     let dir = directory.path();
     run(dir, "--sync delta-tree,delta --repetitions 1", "two");
     let file = dir.join("two/delta-r1/result.json");
-    let mut result = read_json(&file);
-    for key in ["metrics", "samples"] {
-        result[key].as_object_mut().expect("an object").retain(|name, _| !name.starts_with("convergence"));
-    }
+    let mut result: Run = read_json(&file);
+    result.discard(|metric| metric.base_name == metric::CONVERGENCE.base_name);
     fs::remove_file(file.with_file_name("histograms.hlog")).expect("it is saved");
-    fs::write(file, result.to_string()).expect("writable");
+    fs::write(file, serde_json::to_vec(&result).expect("plain data")).expect("writable");
 
     let found = diff_json(dir, "two two --threshold convergence<=60s", 1);
-    let checks = found["thresholds"][0]["checks"].as_array().expect("a list");
+    let checks = found["thresholds"][0]["checks"].items();
     assert_eq!(checks.len(), 2);
     for check in checks {
         let is_measured = check["row"] == "delta-tree";
         assert_eq!(check["passed"], is_measured, "{check}");
-        assert_eq!(check["value"].is_number(), is_measured, "{check}");
+        assert_eq!(check["value"] != Value::Null, is_measured, "{check}");
     }
 }
 
@@ -226,15 +230,15 @@ fn larger_deltas_are_a_bandwidth_regression() {
     let dir = directory.path();
     run_heavier(dir, "--seed 100", "heavier");
     let found = diff_json(dir, "seed-1 heavier --threshold convergence<=60s", 1);
-    assert!(metrics_with(&found, "worse").contains(&BANDWIDTH), "{found}");
+    assert!(metrics_with(&found, "worse").contains(&metric::BANDWIDTH), "{found}");
     assert_eq!(diff(dir, "seed-1 heavier --threshold convergence<=60s --only convergence").0, 0);
 
     for seed in [1, 2, 3] {
         let found = diff_json(dir, &format!("seed-{seed} heavier"), 1);
         let worse = metrics_with(&found, "worse");
-        assert_eq!(worse, [BANDWIDTH]);
+        assert_eq!(worse, [metric::BANDWIDTH]);
         let reversed = diff_json(dir, &format!("heavier seed-{seed}"), 0);
-        assert!(metrics_with(&reversed, "better").contains(&BANDWIDTH), "{reversed}");
+        assert!(metrics_with(&reversed, "better").contains(&metric::BANDWIDTH), "{reversed}");
     }
 
     let (code, text) = diff(dir, "seed-1 heavier --min-effect 50%");
@@ -248,7 +252,7 @@ fn the_same_seeds_show_the_exact_change() {
     run(dir, "--seed 1 --threads 2", "again");
     for same in ["seed-1/summary.json", "again"] {
         let found = diff_json(dir, &format!("seed-1 {same}"), 0);
-        assert!(metrics_with(&found, "same").contains(&BANDWIDTH), "{found}");
+        assert!(metrics_with(&found, "same").contains(&metric::BANDWIDTH), "{found}");
         assert!(
             ["better", "worse"].iter().all(|finding| metrics_with(&found, finding).is_empty()),
             "{found}"
@@ -257,14 +261,14 @@ fn the_same_seeds_show_the_exact_change() {
 
     run_heavier(dir, "--seed 1", "heavier-1");
     let (code, text) = diff(dir, "seed-1 heavier-1 --json");
-    let found: Value = serde_json::from_str(&text).expect("JSON and nothing else");
-    assert_eq!((code, &found["verdict"]), (1, &"regression".into()));
-    let rows = found["diff"]["rows"].as_array().expect("a list");
+    let found = Json::parse(&text);
+    assert_eq!(code, 1);
+    assert_eq!(found["verdict"], "regression");
     let worse = metrics_with(&found, "worse");
-    assert!(worse.iter().all(|metric| metric.starts_with("bandwidth")), "{worse:?}");
+    assert!(worse.iter().all(|metric| metric.base_name.starts_with("bandwidth")), "{worse:?}");
 
-    let delta = rows.iter().find(|row| row["metric"] == "bandwidth-for-delta");
-    let change = delta.expect("deltas are sent")["change"].as_f64().expect("a fraction");
+    let delta = rows(&found).find(|row| row_metric(row) == metric::BANDWIDTH_FOR.of_type("delta"));
+    let change = delta.expect("deltas are sent")["change"].number();
     assert!((change - 0.2).abs() < 0.01, "{change}");
 }
 
@@ -297,12 +301,15 @@ fn exit_code_reflects_the_diff_outcome() {
     let found = diff_json(dir, "seed-1/delta-r1 default.json", 0);
     assert_setting_differs(&found, "node.gossip_fanout", "3", "5");
 
-    let mut result: Value = serde_json::from_str(&result).expect("JSON");
-    result["verdict"] = "saturated".into();
-    result["warnings"] =
-        serde_json::json!([{"code": "cpu-overload", "text": "the machine was busy", "invalidates": true}]);
-
-    fs::write(dir.join("saturated.json"), result.to_string()).expect("writable");
+    let mut result: Run = serde_json::from_str(&result).expect("a result");
+    result.verdict.status = VerdictStatus::Saturated;
+    result.verdict.warnings = vec![Diagnostic {
+        code: "cpu-overload".to_owned(),
+        text: "the machine was busy".to_owned(),
+        invalidates: true,
+    }];
+    fs::write(dir.join("saturated.json"), serde_json::to_vec(&result).expect("plain data"))
+        .expect("writable");
     let (code, text) = diff(dir, "saturated.json seed-1");
     assert_eq!(code, 3, "{text}");
     assert!(text.contains("OLD"), "{text}");
@@ -328,11 +335,11 @@ fn two_settings_of_one_result_are_compared() {
 
     for (values, sign) in [("node.compression=zstd,none", 1.0), ("compression=none,zstd", -1.0)] {
         let found = diff_json(dir, &format!("sweep --across {values}"), 0);
-        let bandwidths: Vec<_> = rows(&found).filter(|row| row["metric"] == BANDWIDTH).collect();
+        let bandwidths: Vec<_> = rows(&found).filter(|row| row_metric(row) == metric::BANDWIDTH).collect();
         assert_eq!(bandwidths.len(), 2, "{found}");
         for (row, point) in bandwidths.iter().zip(["fanout=2", "fanout=3"]) {
-            assert!(row["point"].as_str().is_some_and(|label| label.contains(point)), "{row}");
-            assert!(row["change"].as_f64().is_some_and(|change| change * sign > 0.0), "{row}");
+            assert!(row["point"].text().contains(point), "{row}");
+            assert!(row["change"].number() * sign > 0.0, "{row}");
         }
     }
 

@@ -2,9 +2,12 @@
 
 use std::{fs, path::Path};
 
-use rumormill_results::Unit;
+use rumormill_results::{Unit, metric};
 
-use crate::support::{command, raw_command, summary};
+use crate::{
+    measured::Measured,
+    support::{command, raw_command, summary},
+};
 
 /// The exit code and output of a dry run, which must leave no trace.
 fn dry_run(line: &str) -> (Option<i32>, String) {
@@ -69,8 +72,7 @@ fn the_memory_estimate_matches_the_saved_runs_of_large_clusters() {
         ("real-10000-per-node", "--nodes 10k --rate 1/min/node -d 10s"),
         ("sim-100000/delta", "--on sim --nodes 100k -d 10s"),
     ] {
-        let peak_bytes =
-            summary(&saved.join(result))["rows"][0]["metrics"]["harness-memory"].as_f64().expect("a size");
+        let peak_bytes = summary(&saved.join(result)).rows[0].number(metric::HARNESS_MEMORY);
 
         // The needs are printed whether or not this machine can meet them.
         let (_, text) = dry_run(&format!("run {options}"));

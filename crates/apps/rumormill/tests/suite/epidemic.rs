@@ -2,9 +2,12 @@
 
 use std::fs;
 
-use serde_json::{Value, json};
+use serde_json::json;
 
-use crate::support::{assert_errors, assert_snapshot, output};
+use crate::{
+    common::Json,
+    support::{assert_errors, assert_snapshot, output},
+};
 
 fn epidemic(options: &str) -> String {
     let dir = tempfile::tempdir().expect("a temporary directory");
@@ -16,12 +19,11 @@ fn epidemic(options: &str) -> String {
 
 #[test]
 fn push_pull_needs_the_rounds_of_the_exact_markov_chain() {
-    let rows: Value =
-        serde_json::from_str(&epidemic("--nodes 2,1k --spread push-pull --json")).expect("JSON");
+    let rows = Json::parse(epidemic("--nodes 2,1k --spread push-pull --json"));
 
     // Two nodes call each other in the first round, and both calls transfer the rumor.
     assert_eq!(rows[0], json!({ "nodes": 2, "rounds": 1.0, "residue": 0.0, "traffic": 1.0 }));
-    let rounds = rows[1]["rounds"].as_f64().expect("a number");
+    let rounds = rows[1]["rounds"].number();
     assert!((rounds / 9.16 - 1.0).abs() < 0.02, "{rounds}");
 }
 

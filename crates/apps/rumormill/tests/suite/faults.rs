@@ -1,21 +1,17 @@
 //! The summary reports the effects of faults, and no spurious ones.
 
-use serde_json::Value;
+use rumormill_results::{Row, Statistic, metric};
 
-use crate::support::{count, run, simulate, summary};
+use crate::{
+    measured::Measured,
+    support::{run, simulate, summary},
+};
 
-fn summarize(scenario: &str, options: &str) -> Value {
+/// The only row of a simulation.
+fn summarize(scenario: &str, options: &str) -> Row {
     let dir = tempfile::tempdir().expect("a temporary directory");
     simulate(dir.path(), scenario, options);
-    summary(&dir.path().join("out"))
-}
-
-fn metric(summary: &Value, name: &str) -> f64 {
-    summary["rows"][0]["metrics"][name].as_f64().unwrap_or_else(|| panic!("no {name} in {summary}"))
-}
-
-fn is_lower_bound(summary: &Value, name: &str) -> bool {
-    summary["rows"][0]["lower_bounds"].as_array().is_some_and(|names| names.contains(&name.into()))
+    summary(&dir.path().join("out")).rows.remove(0)
 }
 
 #[test]
@@ -30,9 +26,9 @@ fn a_long_pause_causes_a_false_positive_and_a_short_partition_does_not() {
         ]
     "#;
 
-    let summary = summarize(scenario, "");
-    assert_eq!(metric(&summary, "false-positives"), 1.0);
-    assert_eq!(metric(&summary, "false-positives-healthy"), 0.0);
+    let row = summarize(scenario, "");
+    assert_eq!(row.number(metric::FALSE_POSITIVES), 1.0);
+    assert_eq!(row.number(metric::FALSE_POSITIVES_HEALTHY), 0.0);
 }
 
 #[test]
@@ -49,15 +45,14 @@ fn later_partition_does_not_undo_restart_propagation() {
     "#;
 
     let dir = tempfile::tempdir().expect("a temporary directory");
-    let views = &run(dir.path(), scenario, &[])["details"]["membership"];
-    assert!(count(&views["false_positive_entries"]) > 0);
-    assert_eq!(views["stale_generation_entries"], 0);
+    let views = &run(dir.path(), scenario, &[]).details.membership;
+    assert!(views.false_positive_entries > 0);
+    assert_eq!(views.stale_generation_entries, 0);
 
-    let summary = summary(&dir.path().join("out"));
-    let recovery = &summary["rows"][0]["metrics"]["recovery"];
+    let recovery = summary(&dir.path().join("out")).rows[0].metrics.get(metric::RECOVERY);
     assert!(
-        recovery.is_null() || is_lower_bound(&summary, "recovery"),
-        "a split cluster recovered in {recovery} s"
+        recovery.is_none_or(|recovery| recovery.is_lower_bound),
+        "a split cluster recovered: {recovery:?}"
     );
 }
 
@@ -70,9 +65,9 @@ fn unfinished_recovery_is_reported_as_a_lower_bound() {
         fault = [{ at = "5s", kind = "leave", nodes = [3], for = "11990ms" }]
     "#;
 
-    let summary = summarize(scenario, "");
-    assert!(is_lower_bound(&summary, "recovery"), "{summary}");
-    assert_eq!([metric(&summary, "recovery"), metric(&summary, "false-positives")], [0.01, 0.0]);
+    let row = summarize(scenario, "");
+    assert!(row.value(metric::RECOVERY).is_lower_bound, "{row:?}");
+    assert_eq!([row.number(metric::RECOVERY), row.number(metric::FALSE_POSITIVES)], [0.01, 0.0]);
 }
 
 /// The first write has to wait for the end of the partition, 19 s later.
@@ -86,9 +81,9 @@ fn the_slowest_of_few_writes_is_the_maximum() {
         fault = [{ at = "5s", kind = "partition", nodes = [3], for = "20s" }]
     "#;
 
-    let summary = summarize(scenario, "");
-    assert_eq!(metric(&summary, "writes"), 2.0);
-    assert!(metric(&summary, "convergence-max") >= 19.0, "{summary}");
+    let row = summarize(scenario, "");
+    assert_eq!(row.number(metric::WRITES), 2.0);
+    assert!(row.number(metric::CONVERGENCE.at(Statistic::Max)) >= 19.0, "{row:?}");
 }
 
 #[test]
@@ -101,10 +96,10 @@ fn several_runs_have_the_same_metrics_as_one() {
     "#;
 
     for options in ["", "--repetitions 3"] {
-        let summary = summarize(scenario, options);
-        for name in ["recovery", "restart-missing-p50"] {
-            assert!(metric(&summary, name) > 0.0, "{name} {options}");
-            assert!(!is_lower_bound(&summary, name), "{name} {options}");
+        let row = summarize(scenario, options);
+        for metric in [metric::RECOVERY, metric::RESTART_MISSING] {
+            assert!(row.number(metric) > 0.0, "{metric} {options}");
+            assert!(!row.value(metric).is_lower_bound, "{metric} {options}");
         }
     }
 }

@@ -2,14 +2,18 @@
 
 use std::fs;
 
-use serde_json::Value;
+use rumormill_results::{Run, metric};
 
-use crate::support::{assert_setting_differs, codes, command, measure, normalized_stdout, output, results};
+use crate::{
+    common::{Json, Warnings},
+    measured::Measured,
+    support::{assert_setting_differs, command, measure, normalized_stdout, output, results},
+};
 
 const SMALL: &str = "run --on sim --preset writes --nodes 5 --duration 3s --repetitions 1";
 
-fn fidelities(variants: &[Value]) -> Vec<&str> {
-    variants.iter().map(|variant| variant["conditions"]["fidelity"].as_str().expect("a fidelity")).collect()
+fn fidelities(variants: &[Run]) -> Vec<&str> {
+    variants.iter().map(|variant| variant.conditions.fidelity.as_deref().expect("a fidelity")).collect()
 }
 
 #[test]
@@ -23,12 +27,14 @@ fn the_default_agrees_with_stepped_nodes_on_difficult_networks() {
     ] {
         let compare = "compare --on sim,local --nodes 10 --repetitions 1 --set phases.crash_round=false";
         let both = measure(dir.path(), &format!("{compare} {options}"));
-        assert_eq!(both[0]["conditions"]["fidelity"], "quic", "{options}");
+        assert_eq!(both[0].conditions.fidelity.as_deref(), Some("quic"), "{options}");
 
-        for (path, tolerance) in [("/metrics/bandwidth-mean", 0.1), ("/metrics/convergence-p50", 0.2)] {
-            let [simulated, real] =
-                [0, 1].map(|index| both[index].pointer(path).and_then(Value::as_f64).expect("a number"));
-            assert!((simulated / real - 1.0).abs() < tolerance, "{options}: {path}: {simulated} vs. {real}");
+        for (metric, tolerance) in [(metric::BANDWIDTH, 0.1), (metric::CONVERGENCE, 0.2)] {
+            let [simulated, real] = [0, 1].map(|index| both[index].number(metric));
+            assert!(
+                (simulated / real - 1.0).abs() < tolerance,
+                "{options}: {metric}: {simulated} vs. {real}"
+            );
         }
     }
 }
@@ -51,7 +57,7 @@ fn each_sweep_point_chooses_shows_and_saves_its_fidelity() {
     }
 
     let diff = output(dir, "diff out --across network.latency=1ms,40ms --json");
-    let diff = serde_json::from_slice(&diff.stdout).expect("JSON");
+    let diff = Json::parse(diff.stdout);
     assert_setting_differs(&diff, "fidelity", "message", "quic");
 }
 
@@ -64,7 +70,7 @@ fn a_large_cluster_falls_back_to_messages_and_warns_if_it_uses_quic() {
          --repetitions 1 --set network.latency=40ms",
     );
     assert_eq!(fidelities(&both), ["message", "message"]);
-    assert_eq!([0, 1].map(|index| codes(&both[index]).contains(&"no-congestion-control")), [true, false]);
+    assert_eq!([0, 1].map(|index| both[index].warns("no-congestion-control")), [true, false]);
 }
 
 #[test]
@@ -81,7 +87,7 @@ fn diff_requires_the_same_fidelity_only_for_the_same_protocol() {
     {
         run(&format!("--out new {options}"));
         let diff = output(dir.path(), "diff old new --json");
-        let diff: Value = serde_json::from_slice(&diff.stdout).expect("JSON");
-        assert_eq!(diff["reasons"].as_array().expect("a list").len(), reasons, "{}", diff["reasons"]);
+        let diff = Json::parse(diff.stdout);
+        assert_eq!(diff["reasons"].items().len(), reasons, "{}", diff["reasons"]);
     }
 }

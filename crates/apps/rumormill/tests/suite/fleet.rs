@@ -13,13 +13,16 @@ use std::{
     time::{Duration, Instant},
 };
 
+use rumormill_results::{AgentResult, Run, VerdictStatus, metric};
+use rumormill_scenario::{BackendKind, FaultKind};
 use rustix::process::{Pid, Signal, kill_process};
-use serde_json::Value;
 use tempfile::TempDir;
 
 use crate::{
+    common::{Json, Warnings},
+    measured::Measured,
     process::{ChildGuard, clean_command, is_running, parse_pid},
-    support::{self, assert_errors, binary, codes, count, error_message, report_skipped},
+    support::{self, assert_errors, binary, error_message, report_skipped},
 };
 
 /// Timeout for the next line of output, generous because the machine may be busy.
@@ -56,15 +59,19 @@ fn command(dir: &Path, arguments: &[&str]) -> Command {
     command
 }
 
-fn result(dir: &Path) -> Value {
+fn result(dir: &Path) -> Run {
     support::result(&dir.join("result"))
 }
 
+fn agents(run: &Run) -> &[AgentResult] {
+    &run.details.fleet.as_ref().expect("a run with agents").agents
+}
+
 /// Checks the exit code. The result can be valid or saturated, because the machine may be busy.
-fn assert_measured(output: &Output, result: &Value) {
-    let code = if result["verdict"] == "valid" { 0 } else { 3 };
+fn assert_measured(output: &Output, result: &Run) {
+    let code = if result.verdict.status == VerdictStatus::Valid { 0 } else { 3 };
     assert_eq!(output.status.code(), Some(code), "{}", String::from_utf8_lossy(&output.stderr));
-    assert_ne!(result["verdict"], "invalid", "{}", result["verdict"]);
+    assert_ne!(result.verdict.status, VerdictStatus::Invalid, "{:?}", result.verdict);
 }
 
 #[test]
@@ -84,25 +91,26 @@ fn two_processes_run_one_cluster_with_faults() {
     let result = result(dir.path());
     assert_measured(&output, &result);
     assert_eq!(String::from_utf8_lossy(&output.stderr), "");
-    assert_eq!(result["conditions"]["backend"], "local");
+    assert_eq!(result.conditions.backend, BackendKind::Local);
 
     let variant = &result;
-    assert_eq!((&variant["conditions"]["nodes"], &variant["metrics"]["failures"]), (&6.into(), &1.0.into()));
-    assert_eq!(variant["metrics"]["undetected"], 0.0);
+    assert_eq!(variant.conditions.nodes, 6);
+    assert_eq!(variant.count(metric::FAILURES), 1);
+    assert_eq!(variant.number(metric::UNDETECTED), 0.0);
     assert_eq!(
-        variant["samples"]["detection-per-observer"]["observed"], 4,
+        variant.samples(metric::DETECTION_PER_OBSERVER).observed,
+        4,
         "every node that stayed up detects the crash"
     );
-    assert!(count(&variant["metrics"]["writes"]) > 10);
-    assert_eq!(variant["metrics"]["undelivered"], 0.0);
-    let kinds: Vec<_> =
-        variant["details"]["faults"].as_array().expect("a list").iter().map(|fault| &fault["kind"]).collect();
-    assert_eq!(kinds, ["restart", "crash", "partition"]);
+    assert!(variant.count(metric::WRITES) > 10);
+    assert_eq!(variant.number(metric::UNDELIVERED), 0.0);
+    let kinds: Vec<_> = variant.details.faults.iter().map(|fault| fault.kind).collect();
+    assert_eq!(kinds, [FaultKind::Restart, FaultKind::Crash, FaultKind::Partition]);
 
-    let agents = variant["details"]["fleet"]["agents"].as_array().expect("a list");
-    let sum: u64 = agents.iter().map(|agent| agent["wire_bytes"].as_u64().expect("a number")).sum();
-    assert_eq!(count(&variant["metrics"]["bandwidth-total"]), sum);
-    assert!(agents.iter().all(|agent| agent["nodes"] == 3 && agent["lost"] == false));
+    let agents = agents(variant);
+    let sum: u64 = agents.iter().map(|agent| agent.wire_bytes).sum();
+    assert_eq!(variant.count(metric::BANDWIDTH_TOTAL), sum);
+    assert!(agents.iter().all(|agent| agent.nodes == 3 && !agent.lost));
 
     let scenario = fs::read_to_string(dir.path().join("result/scenario.toml")).expect("it is saved");
     let header = scenario.lines().next().unwrap_or_default();
@@ -182,11 +190,11 @@ fn agents_work_over_ipv6() {
     assert!(printed.contains("a: Welcome to a"), "host output is relayed: {printed}");
 
     let result = result(coordinator.dir.path());
-    assert_ne!(result["verdict"], "invalid", "{}", result["verdict"]);
+    assert_ne!(result.verdict.status, VerdictStatus::Invalid, "{:?}", result.verdict);
     let variant = &result;
-    assert_eq!(variant["details"]["booted_nodes"], 6);
-    let agents = variant["details"]["fleet"]["agents"].as_array().expect("a list");
-    assert!(agents.iter().all(|agent| agent["address"] == "::1" && agent["nodes"] == 3));
+    assert_eq!(variant.details.booted_nodes, 6);
+    let agents = agents(variant);
+    assert!(agents.iter().all(|agent| agent.address == "::1" && agent.nodes == 3));
 }
 
 #[test]
@@ -223,10 +231,10 @@ fn a_killed_agent_leaves_a_result_that_names_its_host() {
         assert_eq!(code, Some(3), "{printed}");
 
         let result = result(coordinator.dir.path());
-        assert!(codes(&result).contains(&"lost-host"), "{}", result["verdict"]);
-        let agents = &result["details"]["fleet"]["agents"];
-        assert_eq!(agents[0]["lost"], false, "{agents}");
-        assert!(agents[1]["lost_at_us"].is_u64(), "{agents}");
+        assert!(result.warns("lost-host"), "{:?}", result.verdict);
+        let agents = agents(&result);
+        assert!(!agents[0].lost, "{agents:?}");
+        assert!(agents[1].lost_at_us.is_some(), "{agents:?}");
     };
 
     thread::scope(|scope| {
@@ -291,7 +299,7 @@ fn a_dry_run_prints_each_pod() {
     );
 
     let (_, pod) = text.lines().find_map(|line| line.split_once("--overrides=")).expect("the last option");
-    let pod: Value = serde_json::from_str(pod.trim_matches('\'')).expect("it is JSON");
+    let pod = Json::parse(pod.trim_matches('\''));
     assert_eq!(pod["spec"]["containers"][0]["resources"]["limits"]["cpu"], "500m");
     assert_eq!(fs::read_dir(dir.path()).expect("the path exists").count(), 0, "nothing is written");
 }

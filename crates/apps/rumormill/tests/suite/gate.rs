@@ -2,11 +2,15 @@
 
 use std::{fs, path::Path};
 
-use serde_json::Value;
+use rumormill_results::{Metric, metric};
 use tempfile::TempDir;
 
-use crate::support::{
-    REPOSITORY, codes, command, error_message, normalized_stdout, output, over_idle, raw_command, summary,
+use crate::{
+    common::Warnings,
+    measured::Measured,
+    support::{
+        REPOSITORY, command, error_message, normalized_stdout, output, over_idle, raw_command, summary,
+    },
 };
 
 fn dir() -> TempDir {
@@ -35,10 +39,8 @@ fn failed_diff(dir: &Path, arguments: &str) -> String {
 }
 
 /// A metric's value in each run of a result.
-fn per_run(out: &Path, metric: &str) -> Vec<f64> {
-    let summary = summary(out);
-    let runs = summary["runs"].as_array().expect("a list").iter();
-    runs.map(|run| run["metrics"][metric].as_f64().expect("a number")).collect()
+fn per_run(out: &Path, metric: Metric) -> Vec<f64> {
+    summary(out).runs.iter().map(|run| run.number(metric)).collect()
 }
 
 #[test]
@@ -48,11 +50,11 @@ fn data_loss_in_a_single_run_is_a_regression() {
     let dir = directory.path();
     run_library(dir, "none", "--repetitions 3", 0);
 
-    for (bug, metric) in [("lose", "undelivered"), ("corrupt", "diverged")] {
+    for (bug, metric) in [("lose", metric::UNDELIVERED), ("corrupt", metric::DIVERGED)] {
         run_library(dir, bug, "--repetitions 6", 0);
         let counts = per_run(&dir.join(bug), metric);
         assert!(counts.contains(&0.0) && counts.iter().any(|count| *count > 0.0), "{counts:?}");
-        assert_eq!(codes(&summary(&dir.join(bug))).contains(&"diverged"), bug == "corrupt");
+        assert_eq!(summary(&dir.join(bug)).warns("diverged"), bug == "corrupt");
 
         let last_line = failed_diff(dir, &format!("none {bug}"));
         assert!(last_line.contains(&format!("{metric} regressed")), "{last_line}");
@@ -141,7 +143,7 @@ fn a_protocol_that_needs_no_catch_up_passes_the_diff() {
         run(dir, &format!("run --on sim -n 10 -d 15s --rate 0.5 {pause} --sync {sync} --out {sync}"), 0);
     }
 
-    let has_catch_up = |out| summary(&dir.join(out))["rows"][0]["metrics"].get("catch-up-p50").is_some();
+    let has_catch_up = |out| summary(&dir.join(out)).rows[0].metrics.has(metric::CATCH_UP);
     assert!(has_catch_up("full") && !has_catch_up("delta-tree"));
     normalized_stdout(&mut command(dir, "diff full delta-tree"), 0);
 }
@@ -226,11 +228,11 @@ fn a_worst_case_comes_from_the_worst_run() {
     let options = "run partition.toml --on sim --nodes 10 --repetitions 4 --out out";
 
     run(dir, options, 0);
-    let times = per_run(&dir.join("out"), "recovery");
+    let times = per_run(&dir.join("out"), metric::RECOVERY);
     let worst = times.iter().copied().fold(0.0, f64::max);
     let mean = times.iter().sum::<f64>() / times.len() as f64;
     assert!(mean < worst, "{times:?}");
-    assert_eq!(summary(&dir.join("out"))["rows"][0]["metrics"]["recovery"], Value::from(worst));
+    assert_eq!(summary(&dir.join("out")).rows[0].number(metric::RECOVERY), worst);
 
     run(dir, &format!("{options} --threshold recovery<{}s", f64::midpoint(mean, worst)), 1);
 }

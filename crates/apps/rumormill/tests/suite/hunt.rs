@@ -6,15 +6,18 @@ use std::{fs, path::Path};
 use expect_test::expect;
 use serde_json::Value;
 
-use crate::support::{command, mask_numbers, normalized_stdout};
+use crate::{
+    common::Json,
+    support::{command, mask_numbers, normalized_stdout},
+};
 
 /// Far more time than any of these searches needs.
 const BUDGET: &str = "--budget 30m";
 
-fn hunt(dir: &Path, options: &str, code: i32) -> Value {
+fn hunt(dir: &Path, options: &str, code: i32) -> Json {
     let json =
         normalized_stdout(&mut command(dir, &format!("hunt --quiet --json --out found {options}")), code);
-    serde_json::from_str(&json).expect("valid JSON")
+    Json::parse(json)
 }
 
 fn hunt_text(dir: &Path, options: &str, code: i32) -> String {
@@ -28,8 +31,8 @@ fn search_is_clean_only_if_all_planned_runs_finish() {
     let search = "--protocol all-to-all --nodes 3 --faults slow --invariants agreement";
     let early = hunt(dir.path(), &format!("{search} --budget 1ms"), 3);
     assert_eq!(early["verdict"], "undecided");
-    assert!(early["untried"][0].is_string(), "{early:#}");
-    assert!(early["needed_seconds"].is_number(), "{early:#}");
+    assert!(!early["untried"][0].text().is_empty(), "{early:#}");
+    assert!(early["needed_seconds"].number() >= 0.0, "{early:#}");
 
     let whole = hunt(dir.path(), &format!("{search} {BUDGET}"), 0);
     assert_eq!(whole["verdict"], "clean");
@@ -66,7 +69,10 @@ fn permanent_split_outranks_false_positive_and_is_explained() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let options = "--protocol memberlist --nodes 5 --faults partition --invariants false-positives,agreement";
     let report = hunt(dir.path(), &format!("{options} {BUDGET}"), 1);
-    assert_eq!([0, 1].map(|index| &report["findings"][index]["invariant"]), ["agreement", "false-positives"]);
+    assert_eq!(
+        [0, 1].map(|index| report["findings"][index]["invariant"].text()),
+        ["agreement", "false-positives"]
+    );
 
     let text = hunt_text(dir.path(), &format!("{options} {BUDGET}"), 1);
     expect![[r#"
@@ -95,13 +101,13 @@ fn library(on_pause: &str) -> String {
     )
 }
 
-fn hunt_library(on_pause: &str) -> (Value, String) {
+fn hunt_library(on_pause: &str) -> (Json, String) {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let options =
         "hunt --quiet --json --out found --nodes 3 --faults pause --invariants false-positives,writes";
     let text = normalized_stdout(command(dir.path(), options).arg("--library").arg(library(on_pause)), 1);
     let scenario = fs::read_to_string(dir.path().join("found/smallest.toml")).expect("a scenario");
-    (serde_json::from_str(&text).expect("valid JSON"), scenario)
+    (Json::parse(text), scenario)
 }
 
 #[test]
@@ -111,7 +117,7 @@ fn a_library_that_crashes_is_a_finding() {
     let finding = &report["findings"][0];
     assert_eq!(finding["invariant"], "library");
     expect!["If one node pauses for 1 s, the library crashes (SIGFPE) (20 of 20 seeds)."]
-        .assert_eq(finding["description"].as_str().expect("a string"));
+        .assert_eq(finding["description"].text());
     assert!(scenario.contains(r#"kind = "pause""#), "{scenario}");
 }
 
@@ -120,7 +126,7 @@ fn a_library_that_crashes_is_a_finding() {
 #[ignore = "slow: runs a whole search"]
 fn a_hang_that_does_not_repeat_is_not_a_finding() {
     let (report, _) = hunt_library("mkdir hung 2>/dev/null && frozen=$last");
-    assert!(report["held_invariants"].as_array().expect("a list").contains(&"library".into()), "{report:#}");
+    assert!(report["held_invariants"].items().iter().any(|name| name.text() == "library"), "{report:#}");
 }
 
 #[test]
@@ -128,6 +134,5 @@ fn a_library_that_hangs_twice_at_the_same_time_is_a_finding() {
     let (report, _) = hunt_library("frozen=$last");
     let finding = &report["findings"][0];
     assert_eq!(finding["invariant"], "library");
-    expect!["If one node pauses for 30 s, the library hangs."]
-        .assert_eq(finding["description"].as_str().expect("a string"));
+    expect!["If one node pauses for 30 s, the library hangs."].assert_eq(finding["description"].text());
 }

@@ -3,24 +3,28 @@
 use std::{fs, os::unix::fs::symlink, path::Path};
 
 use rand::RngExt;
-use serde_json::Value;
+use rumormill_results::{Metric, Summary, metric};
 use tempfile::TempDir;
 
-use crate::support::{codes, command, error_message, normalized_stdout, output, simulate, summary};
+use crate::{
+    common::Warnings,
+    measured::Measured,
+    support::{command, error_message, normalized_stdout, output, simulate, summary, warns_anywhere},
+};
 
 fn dir() -> TempDir {
     tempfile::tempdir().expect("a temporary directory")
 }
 
 /// Runs a command that must succeed, and returns its summary.
-fn measure(dir: &Path, arguments: &str) -> Value {
+fn measure(dir: &Path, arguments: &str) -> Summary {
     normalized_stdout(&mut command(dir, &format!("{arguments} --quiet --overwrite --out out")), 0);
     summary(&dir.join("out"))
 }
 
 /// A metric of the first row of the result in `dir/out`.
-fn metric(dir: &Path, name: &str) -> f64 {
-    summary(&dir.join("out"))["rows"][0]["metrics"][name].as_f64().unwrap_or_else(|| panic!("no {name}"))
+fn saved(dir: &Path, metric: Metric) -> f64 {
+    summary(&dir.join("out")).rows[0].number(metric)
 }
 
 #[test]
@@ -33,7 +37,7 @@ fn replayed_writes_cost_as_much_as_the_same_rate() {
         ["workload = { writers = 1, writes_per_second = 20 }", &format!("write = [{entries}]")].map(
             |writes| {
                 simulate(dir.path(), &format!("{common}{writes}"), "--sync delta --value-size 1kB");
-                metric(dir.path(), "bandwidth-mean")
+                saved(dir.path(), metric::BANDWIDTH)
             },
         );
     assert!((replay / rate - 1.0).abs() < 0.1, "{replay} instead of {rate} B/s");
@@ -44,7 +48,7 @@ fn simultaneous_writes_by_different_nodes_add_no_keys() {
     let dir = dir();
     let entries: String = (0..10).map(|node| format!("{{ at = '1s', node = {node}, count = 2 }},")).collect();
     simulate(dir.path(), &format!("cluster = {{ nodes = 10, keys_per_node = 2 }}\nwrite = [{entries}]"), "");
-    assert_eq!([metric(dir.path(), "state"), metric(dir.path(), "superseded")], [256.0, 0.0]);
+    assert_eq!([saved(dir.path(), metric::STATE), saved(dir.path(), metric::SUPERSEDED)], [256.0, 0.0]);
 }
 
 /// Sending 10 kB takes 80 ms at 1 Mbit/s, so evenly spaced writes never wait for each other.
@@ -71,7 +75,7 @@ fn a_fanout_above_the_number_of_neighbors_is_rejected() {
     for fix in ["node.neighbors=20", "node.peers=uniform"] {
         assert!(message.contains(fix.split('=').next().expect("a key")), "{message}");
         let summary = measure(dir.path(), &format!("{run} --set {fix}"));
-        assert!(!summary.to_string().contains("settings-without-effect"), "{summary}");
+        assert!(!warns_anywhere(&summary, "settings-without-effect"), "{summary:?}");
     }
 }
 
@@ -97,12 +101,12 @@ fn real_nodes_report_the_keys_that_only_the_simulator_reads() {
                     { at = '2s', kind = 'crash', nodes = [3], host = 'up' }]";
     fs::write(dir.path().join("keys.toml"), scenario).expect("writable");
 
-    let warnings = measure(dir.path(), "run keys.toml")["warnings"].to_string();
+    let warnings = measure(dir.path(), "run keys.toml").warnings;
     for key in ["fault.drain_per_packet", "fault.host", "fidelity", "cluster.cpu_per_packet"] {
-        assert!(warnings.contains(key), "{key} in {warnings}");
+        assert!(warnings.iter().any(|warning| warning.text.contains(key)), "{key} in {warnings:?}");
     }
     let simulated = measure(dir.path(), "run keys.toml --on sim");
-    assert!(!codes(&simulated).contains(&"settings-without-effect"));
+    assert!(!simulated.warns("settings-without-effect"));
 }
 
 #[test]
@@ -159,12 +163,12 @@ fn only_existing_keys_are_deleted() {
     for options in ["", restarts, hot_keys] {
         let compare = "compare --on sim --nodes 10 --sync full,delta --set workload.delete_fraction=0.2";
         let summary = measure(dir.path(), &format!("{compare} {options}"));
-        assert_eq!(metric(dir.path(), "rejected-writes"), 0.0, "{options}");
-        assert!(summary["headline"]["ratio"].is_number(), "{options}: {}", summary["warnings"]);
+        assert_eq!(saved(dir.path(), metric::REJECTED_WRITES), 0.0, "{options}");
+        assert!(summary.headline.is_some(), "{options}: {:?}", summary.warnings);
     }
 
     let summary = measure(dir.path(), "run --on sim --nodes 10 --set workload.delete_fraction=0.9");
-    assert!(codes(&summary).contains(&"too-few-keys"), "{}", summary["warnings"]);
+    assert!(summary.warns("too-few-keys"), "{:?}", summary.warnings);
 }
 
 #[test]
@@ -177,14 +181,14 @@ fn a_ratio_is_withheld_if_repeated_values_halve_it() {
         measure(dir.path(), "compare --on sim --nodes 30 --duration 10s --sync full,delta --values values")
     };
 
-    let true_ratio = compare(lines.len())["headline"]["ratio"].as_f64().expect("a ratio");
+    let true_ratio = compare(lines.len()).headline.expect("a ratio").ratio;
     for (count, has_ratio) in [(12, false), (200, true)] {
         let summary = compare(count);
-        assert!(codes(&summary).contains(&"repeated-values"), "{count} values");
-        assert_eq!(summary["headline"].is_object(), has_ratio, "{count} values");
+        assert!(summary.warns("repeated-values"), "{count} values");
+        assert_eq!(summary.headline.is_some(), has_ratio, "{count} values");
 
-        let [full, delta] = [0, 1].map(|row| summary["rows"][row]["metrics"]["bandwidth-mean"].as_f64());
-        let ratio = full.expect("a bandwidth") / delta.expect("a bandwidth");
+        let [full, delta] = [0, 1].map(|row| summary.rows[row].number(metric::BANDWIDTH));
+        let ratio = full / delta;
         assert_eq!(ratio > true_ratio / 2.0, has_ratio, "{ratio} instead of {true_ratio}");
     }
 }
@@ -198,7 +202,7 @@ fn repeated_values_in_the_baseline_never_inflate_a_ratio_by_half() {
     let ratio = |count: usize| {
         fs::write(dir.path().join("values"), lines[..count].concat()).expect("writable");
         let options = "--nodes 20 --rate 200 --duration 5s --sync delta,delta-tree --values values";
-        measure(dir.path(), &format!("compare --on sim {options}"))["rows"][1]["relative"].as_f64()
+        measure(dir.path(), &format!("compare --on sim {options}")).rows[1].relative
     };
 
     let true_ratio = ratio(lines.len()).expect("a ratio");

@@ -10,12 +10,14 @@ use std::{
     time::Duration,
 };
 
+use rumormill_results::{Run, Statistic, Status, Summary, VerdictStatus, metric};
 use rustix::process::{Pid, Signal, kill_process_group};
-use serde_json::Value;
 
 use crate::{
+    common::Warnings,
+    measured::Measured,
     process::{ChildGuard, clean_command, is_running, parse_pid},
-    support::{binary, codes, normalized_stdout, number, raw_command, result, summary, text},
+    support::{binary, normalized_stdout, raw_command, result, summary},
 };
 
 /// A run that only ends when it is interrupted.
@@ -44,7 +46,7 @@ fn begin(dir: &Path, arguments: &[&str]) -> ChildGuard {
 
 /// Sends the signals when the log shows this phase. Returns the exit code and the result of the only saved
 /// run.
-fn interrupt_in(phase: &str, signals: &[Signal]) -> (Option<i32>, Value) {
+fn interrupt_in(phase: &str, signals: &[Signal]) -> (Option<i32>, Run) {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let mut run = begin(dir.path(), &LONG);
     let mut lines = BufReader::new(run.stderr.take().expect("stderr is piped")).lines();
@@ -63,14 +65,17 @@ fn interrupt_in(phase: &str, signals: &[Signal]) -> (Option<i32>, Value) {
     let scenario = fs::read_to_string(dir.path().join("result/scenario.toml")).expect("it is saved");
     assert!(scenario.contains("nodes = 10"), "{scenario}");
     let out = dir.path().join("result");
-    assert_ne!(summary(&out)["status"], "OK");
+    assert_ne!(summary(&out).status, Status::Ok);
     (code, result(&out))
 }
 
-fn assert_interrupted(result: &Value) {
+fn assert_interrupted(result: &Run) {
     // A busy test machine can saturate a run in real time.
-    assert!(["stopped", "saturated"].contains(&text(&result["verdict"])), "{result}");
-    assert!(codes(result).contains(&"interrupted"), "{result}");
+    assert!(
+        [VerdictStatus::Stopped, VerdictStatus::Saturated].contains(&result.verdict.status),
+        "{result:?}"
+    );
+    assert!(result.warns("interrupted"), "{result:?}");
 }
 
 #[test]
@@ -79,15 +84,15 @@ fn finished_measurements_are_saved_and_other_variants_skipped() {
     assert_eq!(code, Some(3));
     assert_interrupted(&result);
 
-    assert_eq!(result["labels"]["variant"], "delta-tree");
+    assert_eq!(result.labels.variant, "delta-tree");
 
-    assert!(result["conditions"]["measured_seconds"].as_f64().is_some_and(|seconds| seconds < 3_600.0));
+    assert!(result.conditions.measured_seconds < 3_600.0);
 }
 
 #[test]
 fn a_run_can_be_interrupted_during_the_boot() {
     let (code, result) = interrupt_in("phase=boot", &[Signal::TERM]);
-    assert!(result["metrics"].get("bandwidth-mean").is_none(), "{result}");
+    assert!(!result.metrics.has(metric::BANDWIDTH), "{result:?}");
     assert_eq!(code, Some(3));
     assert_interrupted(&result);
 }
@@ -182,7 +187,7 @@ fn a_signal_interrupts_a_stepped_run() {
 }
 
 /// Interrupts a simulation as early as possible after it has measured a minute, and returns its summary.
-fn stop_after_a_minute(dir: &Path, line: &str) -> Value {
+fn stop_after_a_minute(dir: &Path, line: &str) -> Summary {
     for attempt in 0.. {
         let _ = fs::remove_dir_all(dir.join("stopped"));
         let mut run = begin(dir, &Vec::from_iter(line.split(' ').chain(["-v", "-d=24h", "--out=stopped"])));
@@ -193,7 +198,7 @@ fn stop_after_a_minute(dir: &Path, line: &str) -> Value {
         lines.for_each(drop);
         assert_eq!(run.wait().expect("the process was spawned").code(), Some(3));
 
-        if number(&result(&dir.join("stopped"))["conditions"]["measured_seconds"]) > 60.0 {
+        if result(&dir.join("stopped")).conditions.measured_seconds > 60.0 {
             break;
         }
     }
@@ -206,19 +211,25 @@ fn a_stopped_run_has_the_figures_of_a_shorter_one_but_passes_no_gate() {
     let dir = dir.path();
     let line = "run --on=sim --nodes=20 --runs=1 --threshold=bandwidth<1MB/s";
     let stopped = stop_after_a_minute(dir, line);
-    assert_eq!(stopped["status"], "STOPPED");
-    assert_eq!(stopped["thresholds"][0]["passed"], false);
+    assert_eq!(stopped.status, Status::Stopped);
+    assert!(!stopped.thresholds[0].passed);
 
-    let row = &stopped["rows"][0];
-    assert!(row.get("invalid").is_none() && row.get("lower_bounds").is_none(), "{row}");
-    assert_eq!([&row["metrics"]["undelivered"], &row["metrics"]["diverged"]], [0.0, 0.0]);
+    let row = &stopped.rows[0];
+    assert!(row.metrics.iter().all(|(_, value)| !value.is_invalid && !value.is_lower_bound), "{row:?}");
+    assert_eq!([row.number(metric::UNDELIVERED), row.number(metric::DIVERGED)], [0.0, 0.0]);
 
-    let seconds = number(&row["conditions"]["measured_seconds"]).round();
+    let seconds = row.conditions.as_ref().expect("conditions").measured_seconds.round();
     normalized_stdout(&mut raw_command(dir, &format!("{line} -d {seconds} --out whole")), 0);
     let whole = result(&dir.join("whole"));
-    for name in ["bandwidth-mean", "convergence-mean", "delivered", "state", "state-changes"] {
-        let ratio = number(&row["metrics"][name]) / number(&whole["metrics"][name]);
-        assert!((ratio - 1.0).abs() < 0.05, "{name}: {ratio}");
+    for metric in [
+        metric::BANDWIDTH,
+        metric::CONVERGENCE.at(Statistic::Mean),
+        metric::DELIVERED,
+        metric::STATE,
+        metric::STATE_CHANGES,
+    ] {
+        let ratio = row.number(metric) / whole.number(metric);
+        assert!((ratio - 1.0).abs() < 0.05, "{metric}: {ratio}");
     }
 
     normalized_stdout(&mut raw_command(dir, "diff stopped stopped"), 3);
@@ -228,7 +239,10 @@ fn a_stopped_run_has_the_figures_of_a_shorter_one_but_passes_no_gate() {
 fn a_stopped_run_reports_the_writes_that_it_lost() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let line = "run --on=sim --nodes=10 --runs=1 --protocol=foca --loss=30% --fidelity=message";
-    let row = &stop_after_a_minute(dir.path(), line)["rows"][0];
-    assert!(number(&row["metrics"]["undelivered"]) > 0.0, "{row}");
-    assert!(!row["lower_bounds"].to_string().contains("undelivered"), "{row}");
+    let row = &stop_after_a_minute(dir.path(), line).rows[0];
+    assert!(row.number(metric::UNDELIVERED) > 0.0, "{row:?}");
+    let lower_bounds = row.metrics.iter().filter(|(_, value)| value.is_lower_bound);
+    for (metric, _) in lower_bounds {
+        assert!(![metric::UNDELIVERED, metric::UNDELIVERED_NEW].contains(&metric), "{row:?}");
+    }
 }

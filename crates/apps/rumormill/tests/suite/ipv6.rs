@@ -5,27 +5,23 @@ use std::{
     path::Path,
 };
 
-use serde_json::Value;
+use rumormill_results::{Run, Statistic, metric};
 
 use crate::{
+    common::Json,
+    measured::{Measured, Simulated},
     process::clean_command,
     support::{self, binary, report_skipped, result},
 };
 
 /// Runs a simulation and returns its measurements.
-fn simulated(dir: &Path, name: &str, options: &str) -> Value {
+fn simulated(dir: &Path, name: &str, options: &str) -> Run {
     let output = support::output(dir, &format!("run --on sim --quiet --out {name} {options}"));
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     result(&dir.join(name))
 }
 
-fn number(value: &Value, pointer: &str) -> f64 {
-    value.pointer(pointer).and_then(Value::as_f64).unwrap_or_else(|| panic!("{pointer} is a number"))
-}
-
 const NODE_SECONDS: f64 = 20.0 * 10.0;
-const WIRE: &str = "/metrics/bandwidth-total";
-const PACKETS: &str = "/metrics/packets";
 
 #[test]
 fn a_simulated_packet_is_20_bytes_longer_and_nothing_else_changes() {
@@ -38,23 +34,26 @@ fn a_simulated_packet_is_20_bytes_longer_and_nothing_else_changes() {
         let four = run_with_ip(4);
         let six = run_with_ip(6);
 
-        let packets = number(&four, PACKETS) * NODE_SECONDS;
+        let packets = four.number(metric::PACKETS) * NODE_SECONDS;
         assert!(packets > 1_000.0, "{packets}");
-        assert_eq!(number(&six, WIRE) - number(&four, WIRE), 20.0 * packets.round(), "{fidelity}");
+        assert_eq!(
+            six.number(metric::BANDWIDTH_TOTAL) - four.number(metric::BANDWIDTH_TOTAL),
+            20.0 * packets.round(),
+            "{fidelity}"
+        );
 
         // QUIC uses packets of 1,200 bytes with both versions.
-        for same in ["/metrics/convergence-mean", "/metrics/payload", "/event_hash", "/details/packet_hash"] {
-            assert_eq!(
-                Some(four.pointer(same).expect("it is saved")),
-                six.pointer(same),
-                "{fidelity}: {same}"
-            );
+        for metric in [metric::CONVERGENCE.at(Statistic::Mean), metric::PAYLOAD] {
+            assert_eq!(four.number(metric), six.number(metric), "{fidelity}: {metric}");
         }
+        assert_eq!(four.event_hash(), six.event_hash(), "{fidelity}");
+        assert_eq!(four.details.packet_hash.is_some(), fidelity == "quic");
+        assert_eq!(four.details.packet_hash, six.details.packet_hash, "{fidelity}");
     }
 
     let compared =
         support::normalized_stdout(&mut support::command(dir.path(), "diff message-4 message-6 --json"), 4);
-    support::assert_setting_differs(&serde_json::from_str(&compared).expect("JSON"), "network.ip", "4", "6");
+    support::assert_setting_differs(&Json::parse(compared), "network.ip", "4", "6");
     assert!(support::output(dir.path(), "diff message-6 message-6").status.success());
 }
 
@@ -63,7 +62,7 @@ fn addresses_in_messages_are_longer() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let run_with_ip = |ip: u8| {
         let options = format!("--preset new-node --nodes 20 --set network.ip={ip}");
-        number(&simulated(dir.path(), &ip.to_string(), &options), "/metrics/bandwidth-for-members")
+        simulated(dir.path(), &ip.to_string(), &options).number(metric::BANDWIDTH_FOR.of_type("members"))
     };
     // Each address has 12 more bytes before compression.
     let four = run_with_ip(4);
@@ -121,8 +120,8 @@ fn the_kernel_counts_the_same_bytes_for_real_nodes() {
 
     let variant = result(&dir.path().join("result"));
 
-    let kernel = number(&variant, "/metrics/kernel-total");
-    let own = number(&variant, "/details/transport/submitted_wire_bytes");
+    let kernel = variant.number(metric::KERNEL_TOTAL);
+    let own = variant.details.transport.submitted_wire_bytes as f64;
     // Allow 5% for packets in flight when the counters are read. Counting IPv4 headers by mistake would cause
     // an error of about 15%, and still fail.
     assert!((own / kernel - 1.0).abs() < 0.05, "{own} B, and the kernel counted {kernel} B");
@@ -131,7 +130,7 @@ fn the_kernel_counts_the_same_bytes_for_real_nodes() {
         let line = counted.lines().find_map(|line| line.strip_prefix(name)?.trim().parse::<u64>().ok());
         line.unwrap_or_else(|| panic!("{name} in {counted}"))
     };
-    let packets = number(&variant, PACKETS) * number(&variant, "/conditions/measured_seconds") * 10.0;
+    let packets = variant.number(metric::PACKETS) * variant.conditions.measured_seconds * 10.0;
     assert!(column("Udp6OutDatagrams") as f64 >= packets, "{packets} packets, {counted}");
     let ipv4_lines: Vec<_> = counted.lines().filter(|line| line.starts_with("Udp: ")).collect();
     assert!(ipv4_lines.last().is_some_and(|line| line.starts_with("Udp: 0 0 0 0 ")), "{ipv4_lines:?}");

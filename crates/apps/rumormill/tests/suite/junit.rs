@@ -12,8 +12,7 @@ fn a_failed_threshold_is_saved_and_fails_its_test() {
     let read = |file: &str| fs::read_to_string(dir.path().join(file)).expect("it was written");
     let run = format!("run --on sim --nodes 6 --duration 3s {THRESHOLDS}");
     assert_eq!(output(dir.path(), &format!("{run} --out one")).status.code(), Some(1));
-    let passed =
-        |out: &str| [0, 1].map(|index| summary(&dir.path().join(out))["thresholds"][index]["passed"].take());
+    let passed = |out: &str| [0, 1].map(|index| summary(&dir.path().join(out)).thresholds[index].passed);
     assert_eq!(passed("one"), [false, true]);
     assert!(read("one/summary.md").contains("FAIL"));
     assert!(read("one/report.html").contains('✗'));

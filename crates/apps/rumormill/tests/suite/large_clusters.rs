@@ -2,12 +2,16 @@
 
 use std::path::Path;
 
-use crate::support::{command, normalized_stdout, result, summary, text};
+use rumormill_results::Status;
+use rumormill_scenario::BackendKind;
 
-fn backends(out: &Path) -> Vec<String> {
-    let summary = summary(out);
-    let rows = summary["rows"].as_array().expect("a list").iter();
-    rows.map(|row| row["conditions"]["backend"].as_str().expect("a name").to_owned()).collect()
+use crate::{
+    measured::Simulated,
+    support::{command, normalized_stdout, result, summary},
+};
+
+fn backends(out: &Path) -> Vec<BackendKind> {
+    summary(out).rows.iter().map(|row| row.conditions.as_ref().expect("conditions").backend).collect()
 }
 
 #[test]
@@ -45,7 +49,10 @@ fn a_sweep_simulates_all_rows_of_its_large_points() {
     for part in ["4 real nodes", "301 simulated nodes", "--on local"] {
         assert!(text.contains(part), "{text}");
     }
-    assert_eq!(backends(&dir.join("first")), ["local", "local", "sim", "sim"]);
+    assert_eq!(
+        backends(&dir.join("first")),
+        [BackendKind::Local, BackendKind::Local, BackendKind::Sim, BackendKind::Sim]
+    );
 
     normalized_stdout(&mut command(dir, "run first/scenario.toml --quiet --out second"), 0);
     assert_eq!(backends(&dir.join("second")), backends(&dir.join("first")));
@@ -60,7 +67,7 @@ fn sampled_compression_does_not_depend_on_the_threads() {
             "--on sim --nodes 1100 --sync digest --duration 2s --runs 1 --set phases.crash_round=false";
         let line = format!("run {options} --threads {threads} --quiet --out out{threads}");
         normalized_stdout(&mut command(dir.path(), &line), 0);
-        text(&result(&dir.path().join(format!("out{threads}")))["event_hash"]).to_owned()
+        result(&dir.path().join(format!("out{threads}"))).event_hash().to_owned()
     });
     assert_eq!(one, two);
 }
@@ -82,6 +89,6 @@ fn a_command_stops_before_memory_runs_out_and_keeps_its_finished_runs() {
     let printed = normalized_stdout(&mut shell, 3);
     assert!(printed.contains("run out of memory"), "{printed}");
 
-    let rows = &summary(&dir.path().join("out"))["rows"];
-    assert_eq!([0, 1].map(|row| text(&rows[row]["status"])), ["OK", "INVALID"]);
+    let rows = &summary(&dir.path().join("out")).rows;
+    assert_eq!([0, 1].map(|row| rows[row].status), [Status::Ok, Status::Invalid]);
 }

@@ -11,6 +11,8 @@ mod check;
 mod churn;
 mod clock;
 mod command_line;
+#[path = "../common/mod.rs"]
+mod common;
 mod compare;
 mod compression;
 mod consistency;
@@ -38,6 +40,7 @@ mod layers;
 mod load;
 mod main_table;
 mod matrix;
+mod measured;
 mod outages;
 mod overwrite;
 mod own_node;

@@ -2,12 +2,16 @@
 
 use std::{fs, path::Path};
 
-use serde_json::Value;
+use rumormill_results::{Diagnostic, Run, metric};
 
-use crate::support::{codes, command, normalized_stdout, number, over_idle, results, simulate, summary};
+use crate::{
+    common::Warnings,
+    measured::Measured,
+    support::{command, normalized_stdout, over_idle, results, simulate, summary},
+};
 
 /// Runs a preset in virtual time. Returns the text and the variant of the first run.
-fn run(dir: &Path, options: &str) -> (String, Value) {
+fn run(dir: &Path, options: &str) -> (String, Run) {
     let out = dir.join("out");
     let run = command(dir, &format!("run --on sim --quiet --overwrite --out out {options}"))
         .output()
@@ -60,10 +64,10 @@ fn repetitions_have_a_narrow_table_without_empty_rows() {
 fn costly_handshakes_are_a_caveat_with_their_measured_share() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let (text, variant) = run(dir.path(), "--preset crash --nodes 50 --sync rumor --set fault.nodes=20");
-    assert_eq!(codes(&variant), [""; 0]);
+    assert_eq!(variant.codes(), [""; 0]);
 
-    let metrics = &variant["metrics"];
-    let share = number(&metrics["bandwidth-for-quic-handshake"]) / number(&metrics["bandwidth-mean"]);
+    let share =
+        variant.number(metric::BANDWIDTH_FOR.of_type("quic-handshake")) / variant.number(metric::BANDWIDTH);
     let caveat = format!("{:.0}% of the bandwidth of rumor is QUIC handshakes", 100.0 * share);
     assert!(text.contains(&caveat), "{text}");
 }
@@ -83,11 +87,10 @@ fn a_fault_while_the_failure_detector_learns_gives_a_warning() {
             format!("--preset crash --nodes 20 --protocol {protocol} --set cluster.boot={boot} {options}");
         let (text, variant) = run(dir.path(), options.trim_end());
 
-        let warnings = variant["warnings"].as_array().expect("a list");
+        let warnings = &variant.verdict.warnings;
         // Other problems share this code.
-        let is_young_detector = |warning: &Value| {
-            warning["code"] == "short-warm-up" && warning["text"].to_string().contains("detector")
-        };
+        let is_young_detector =
+            |warning: &Diagnostic| warning.code == "short-warm-up" && warning.text.contains("detector");
         assert_eq!(warnings.iter().any(is_young_detector), warns, "{text}");
     }
 }
@@ -131,7 +134,7 @@ fn forgetting_dead_members_does_not_count_as_an_undetected_crash() {
         fault = [{ at = "5s", kind = "crash", nodes = 2 }]
     "#;
     simulate(dir.path(), forgotten, "--threshold undetected<=0");
-    assert_eq!(codes(&summary(&dir.path().join("out"))), [""; 0]);
+    assert_eq!(summary(&dir.path().join("out")).codes(), [""; 0]);
 }
 
 /// The partition ends after the measured phase.
@@ -157,14 +160,10 @@ fn the_table_the_threshold_and_explain_have_the_same_false_positives() {
 fn all_metrics_show_a_node_that_sends_much_more_than_the_others() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let (text, variant) = run(dir.path(), "--preset idle --protocol central --nodes 60 --all-metrics");
-    let metric = rumormill_results::Metric::find("bandwidth-node-max").expect("a known metric");
+    let metric = metric::BANDWIDTH_NODE_MAX;
     let unwrapped = text.split_whitespace().collect::<Vec<_>>().join(" ");
     assert!(unwrapped.contains("bandwidth-node-max") || unwrapped.contains(metric.description), "{text}");
-    assert!(
-        variant["metrics"]["bandwidth-node-max"].as_f64()
-            > variant["metrics"]["bandwidth-mean"].as_f64().map(|mean| 5.0 * mean),
-        "{variant}"
-    );
+    assert!(variant.number(metric) > 5.0 * variant.number(metric::BANDWIDTH), "{variant:?}");
 }
 
 #[test]

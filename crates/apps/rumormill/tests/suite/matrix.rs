@@ -2,17 +2,26 @@
 
 use std::{fs, path::Path};
 
-use serde_json::{Value, json};
+use rumormill_results::Summary;
+use serde_json::json;
 
-use crate::support::{command, error_message, items, normalized_stdout, output, summary, text};
+use crate::{
+    common::Warnings,
+    measured::Simulated,
+    support::{command, error_message, normalized_stdout, output, summary},
+};
 
-fn measure(dir: &Path, arguments: &str) -> Value {
+fn measure(dir: &Path, arguments: &str) -> Summary {
     normalized_stdout(&mut command(dir, &format!("{arguments} -n 5 -d 2s -q --overwrite --out out")), 0);
     summary(&dir.join("out"))
 }
 
-fn column(list: &Value, name: &str) -> Value {
-    items(list).iter().map(|row| row[name].clone()).collect()
+fn variants(summary: &Summary) -> Vec<&str> {
+    summary.rows.iter().map(|row| row.variant.as_str()).collect()
+}
+
+fn event_hashes(summary: &Summary) -> Vec<&str> {
+    summary.runs.iter().map(Simulated::event_hash).collect()
 }
 
 fn printed(file: &str, arguments: &str) -> toml::Table {
@@ -28,28 +37,29 @@ fn an_axis_collapses_for_a_protocol_that_lacks_its_key() {
     let directory = tempfile::tempdir().expect("a temporary directory");
     let dir = directory.path();
     let compared = measure(dir, "compare --protocol rumormill,foca --sync full,delta --on sim");
-    assert_eq!(column(&compared["rows"], "variant"), json!(["full", "delta", "foca"]));
+    assert_eq!(variants(&compared), ["full", "delta", "foca"]);
 
     let swept = measure(dir, "run --protocol foca,rumormill --sync delta --set node.fanout=1,2 --on sim");
-    assert_eq!(column(&swept["rows"], "point"), json!([{}, {"node.fanout": 1}, {"node.fanout": 2}]));
-    assert_eq!(swept["runs"][0]["event_hash"], compared["runs"][2]["event_hash"]);
-    assert_eq!(swept["runs"][1]["event_hash"], compared["runs"][1]["event_hash"]);
-    assert!(items(&swept["warnings"]).iter().all(|warning| warning["code"] != "settings-without-effect"));
+    let points: Vec<_> = swept.rows.iter().map(|row| &row.point).collect();
+    assert_eq!(json!(points), json!([{}, {"node.fanout": 1}, {"node.fanout": 2}]));
+    assert_eq!(swept.runs[0].event_hash(), compared.runs[2].event_hash());
+    assert_eq!(swept.runs[1].event_hash(), compared.runs[1].event_hash());
+    assert!(!swept.warns("settings-without-effect"));
 
     let csv = fs::read_to_string(dir.join("out/summary.csv")).expect("it was saved");
     let labels: Vec<_> = csv.lines().map(|line| Vec::from_iter(line.split(',').take(2)).join(",")).collect();
     assert_eq!(labels, ["node.fanout,variant", ",foca", "1,delta", "2,delta"]);
 
     let repeated = measure(dir, "run out/scenario.toml");
-    assert_eq!(column(&repeated["runs"], "event_hash"), column(&swept["runs"], "event_hash"));
+    assert_eq!(event_hashes(&repeated), event_hashes(&swept));
 }
 
 #[test]
 fn each_strategy_is_compared_across_backends() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let summary = measure(dir.path(), "compare --on sim,local --sync digest,delta");
-    assert_eq!(column(&summary["rows"], "variant"), json!(["digest", "delta", "digest", "delta"]));
-    assert_eq!(text(&summary["rows"][1]["differences"][0]["reference"]), "delta on=local");
+    assert_eq!(variants(&summary), ["digest", "delta", "digest", "delta"]);
+    assert_eq!(summary.rows[1].differences[0].reference, "delta on=local");
 }
 
 #[test]

@@ -1,12 +1,12 @@
 //! Nodes that are absent for a while because of a partition, a pause or a restart. Afterwards all nodes must
 //! have the same data, and no live node may be considered dead.
 
-use serde_json::Value;
+use rumormill_results::{Run, Statistic, metric};
 
-use crate::support::{codes, count, micros, run};
+use crate::{common::Warnings, measured::Measured, support::run};
 
 /// Runs a scenario with each seed and returns the variants.
-fn results(text: &str, options: &[&str], seeds: std::ops::Range<u64>) -> Vec<Value> {
+fn results(text: &str, options: &[&str], seeds: std::ops::Range<u64>) -> Vec<Run> {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let by_seed = |seed: u64| run(dir.path(), text, &[options, &["--seed", &seed.to_string()]].concat());
     seeds.map(by_seed).collect()
@@ -23,7 +23,7 @@ phases = { measure = "50s", cool_down = "2m" }
 "#;
 
     for result in results(SPLIT, &[], 1..5) {
-        let healed_us = count(&result["details"]["faults"][0]["healed_us"]);
+        let healed_us = result.details.faults[0].healed_us.expect("it healed");
         assert!(healed_us < 30_000_000, "{healed_us}");
     }
 }
@@ -55,8 +55,8 @@ phases = { measure = "60s", cool_down = "10s" }
     for (scenario, seeds, limit_us) in [(ASLEEP, 1..4, TYPICAL_US), (SPLIT, 1..8, MAX_SPLIT_US)] {
         let mut times_us = Vec::new();
         for result in results(scenario, &[], seeds) {
-            let fault = &result["details"]["faults"][0];
-            times_us.push(count(&fault["healed_us"]).max(count(&fault["converged_us"])));
+            let fault = &result.details.faults[0];
+            times_us.push(fault.healed_us.expect("it healed").max(fault.converged_us.expect("it converged")));
         }
         assert!(times_us.iter().all(|&time_us| time_us < limit_us), "{times_us:?}");
         // About one seed in 50 needs such a sync.
@@ -77,9 +77,9 @@ workload = {{ writes_per_second = 5.0 }}
 phases = {{ measure = "60s" }}
 "#
         );
-        let metrics = &results(&text, &["--sync=delta-tree"], 1..2)[0]["metrics"];
-        assert_eq!(metrics["undelivered"], 0.0);
-        micros(&metrics["delivery-max"])
+        let result = results(&text, &["--sync=delta-tree"], 1..2).remove(0);
+        assert_eq!(result.number(metric::UNDELIVERED), 0.0);
+        result.micros(metric::DELIVERY.at(Statistic::Max))
     };
 
     let restart = r#"kind = "restart", at "#;
@@ -112,13 +112,13 @@ phases = { measure = \"60s\" }
 
     let paused = results(PAUSED, &[], 1..2).remove(0);
     let running = results(RUNNING, &[], 1..2).remove(0);
-    let writes = |result: &Value, key: &str| count(&result["metrics"][key]);
-    let issued = writes(&paused, "writes");
-    let unissued = writes(&paused, "unissued-writes");
-    assert_eq!(issued + unissued, writes(&running, "writes"));
+
+    let issued = paused.count(metric::WRITES);
+    let unissued = paused.count(metric::UNISSUED_WRITES);
+    assert_eq!(issued + unissued, running.count(metric::WRITES));
     assert!(unissued > 200, "{unissued}");
-    assert_eq!(writes(&running, "unissued-writes"), 0, "{unissued}");
-    assert!(codes(&paused).contains(&"not-converged"), "{}", paused["verdict"]);
+    assert_eq!(running.count(metric::UNISSUED_WRITES), 0, "{unissued}");
+    assert!(paused.warns("not-converged"), "{:?}", paused.verdict);
 }
 
 /// The leader wakes up just after its lease expired, while other nodes are already candidates.
@@ -133,8 +133,8 @@ phases = { measure = "15s", cool_down = "5s" }
 "#;
 
     for result in results(ASLEEP, &[], 1..8) {
-        assert_eq!(micros(&result["metrics"]["two-leaders"]), 0);
-        assert!(count(&result["metrics"]["elections"]) > 0, "{}", result["metrics"]);
+        assert_eq!(result.micros(metric::TWO_LEADERS), 0);
+        assert!(result.count(metric::ELECTIONS) > 0, "{:?}", result.metrics);
     }
 }
 
@@ -149,8 +149,8 @@ phases = { measure = "80s", cool_down = "5s" }
 "#;
 
     for result in results(SPLIT, &[], 1..9) {
-        assert!(micros(&result["metrics"]["leaderless"]) < (60 + 3 * 4) * 1_000_000, "{result}");
-        assert_eq!(micros(&result["metrics"]["two-leaders"]), 0);
+        assert!(result.micros(metric::LEADERLESS) < (60 + 3 * 4) * 1_000_000, "{result:?}");
+        assert_eq!(result.micros(metric::TWO_LEADERS), 0);
     }
 }
 
@@ -165,9 +165,9 @@ phases = { measure = "60s", cool_down = "1m" }
 "#;
 
     for result in results(ROLLING, &[], 1..5) {
-        let open = count(&result["metrics"]["proposals"]) - count(&result["metrics"]["decided"]);
-        assert!(open <= 2, "{result}");
-        assert_eq!(count(&result["metrics"]["conflicting-decisions"]), 0);
+        let open = result.count(metric::PROPOSALS) - result.count(metric::DECIDED);
+        assert!(open <= 2, "{result:?}");
+        assert_eq!(result.count(metric::CONFLICTING_DECISIONS), 0);
     }
 }
 
@@ -183,8 +183,8 @@ phases = { measure = "80s", cool_down = "1m" }
 "#;
 
     for result in results(PROPOSALS, &[], 1..5) {
-        let decided = count(&result["metrics"]["decided"]);
-        let proposals = count(&result["metrics"]["proposals"]);
+        let decided = result.count(metric::DECIDED);
+        let proposals = result.count(metric::PROPOSALS);
         assert!(proposals > 25, "{decided} of {proposals}");
         assert_eq!(decided, proposals, "{decided} of {proposals}");
     }
@@ -201,9 +201,9 @@ phases = { measure = "20s", cool_down = "5s" }
 
     let state_bytes = 40.0 * 64.0 * 500.0;
     for result in results(RESTART, &[], 1..4) {
-        let delta = &result["metrics"]["bandwidth-for-delta"];
+        let delta = result.number(metric::BANDWIDTH_FOR.of_type("delta"));
         // The node was down for 3 s, so it counts for fewer seconds.
-        let sent = delta.as_f64().expect("there are deltas") * (40.0 * 20.0 - 3.0);
+        let sent = delta * (40.0 * 20.0 - 3.0);
         assert!((1.0..1.3).contains(&(sent / state_bytes)), "{sent}");
     }
 }
@@ -220,11 +220,8 @@ phases = { measure = "40s", cool_down = "10s" }
 
     for protocol in ["rumormill", "all-to-all", "central"] {
         for result in results(ASLEEP, &["--protocol", protocol], 1..4) {
-            assert!(
-                count(&result["metrics"]["false-positives"]) > 0,
-                "{protocol}: the others declare it dead"
-            );
-            assert_eq!(count(&result["metrics"]["false-positives-healthy"]), 0, "{protocol}");
+            assert!(result.count(metric::FALSE_POSITIVES) > 0, "{protocol}: the others declare it dead");
+            assert_eq!(result.count(metric::FALSE_POSITIVES_HEALTHY), 0, "{protocol}");
         }
     }
 }
@@ -243,8 +240,8 @@ phases = { measure = "100s", cool_down = "30s" }
 
     let false_positives = |lifeguard: &str| {
         let setting = format!("node.lifeguard={lifeguard}");
-        let detection = results(BLOCKED, &["--set", &setting], 1..2)[0]["metrics"].take();
-        ["false-positives", "false-positives-healthy"].map(|metric| count(&detection[metric]))
+        let result = results(BLOCKED, &["--set", &setting], 1..2).remove(0);
+        [metric::FALSE_POSITIVES, metric::FALSE_POSITIVES_HEALTHY].map(|metric| result.count(metric))
     };
 
     let [swim, swim_healthy] = false_positives("off");
@@ -264,8 +261,8 @@ phases = { measure = "20s", cool_down = "5s" }
 "#;
 
     for result in results(FAR, &["--protocol", "all-to-all"], 1..3) {
-        let suspected_at_end = count(&result["details"]["membership"]["suspect_entries"]);
-        let suspected = count(&result["metrics"]["false-suspicions"]);
+        let suspected_at_end = result.details.membership.suspect_entries;
+        let suspected = result.count(metric::FALSE_SUSPICIONS);
         assert!(suspected_at_end > 0, "{suspected_at_end}, {suspected}");
         assert!(suspected >= 30, "{suspected_at_end}, {suspected}");
     }
@@ -281,7 +278,8 @@ phases = { measure = "30s", cool_down = "30s" }
 "#;
 
     for result in results(LATE, &["--protocol", "all-to-all"], 1..4) {
-        let false_reports = ["false-suspicions", "false-positives"].map(|key| count(&result["metrics"][key]));
-        assert_eq!((false_reports, count(&result["metrics"]["undetected"])), ([0, 0], 0));
+        let false_reports =
+            [metric::FALSE_SUSPICIONS, metric::FALSE_POSITIVES].map(|metric| result.count(metric));
+        assert_eq!((false_reports, result.count(metric::UNDETECTED)), ([0, 0], 0));
     }
 }

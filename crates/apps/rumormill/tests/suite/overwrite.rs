@@ -203,7 +203,7 @@ fn a_matrix_replaces_an_earlier_one_only_when_it_is_complete() {
     let now = results(&out);
     assert!(now.keys().eq(earlier.keys()), "{:?}", now.keys());
     assert!(!are_preserved(&now), "{:?}", now.keys());
-    assert_eq!(summary(&out)["runs"].as_array().map(Vec::len), Some(2));
+    assert_eq!(summary(&out).runs.len(), 2);
 }
 
 /// A command was killed after it had removed part of the old result and linked part of the new one.

@@ -1,15 +1,15 @@
 //! Checks our node's design guarantees in small simulated clusters.
 
-use serde_json::Value;
+use rumormill_results::{Run, Statistic, metric};
 
-use crate::support::{count, micros, run};
+use crate::{measured::Measured, support::run};
 
-fn measure(scenario: &str) -> Value {
+fn measure(scenario: &str) -> Run {
     run(tempfile::tempdir().expect("a temporary directory").path(), scenario, &["--sync=delta-tree"])
 }
 
-fn mean_bandwidth(variant: &Value) -> f64 {
-    variant["metrics"]["bandwidth-mean"].as_f64().expect("a number")
+fn mean_bandwidth(variant: &Run) -> f64 {
+    variant.number(metric::BANDWIDTH)
 }
 
 #[test]
@@ -21,13 +21,13 @@ fn a_pause_of_7_s_is_survived_and_a_crash_is_known_after_9_s_at_each_size() {
             let at_ms = round * 20_137;
             scenario += &format!("[[fault]]\nat = '{at_ms}ms'\nkind = 'pause'\nnodes = 1\nfor = '7s'\n");
         }
-        assert_eq!(count(&measure(&scenario)["metrics"]["false-positives"]), 0, "{nodes} nodes");
+        assert_eq!(measure(&scenario).count(metric::FALSE_POSITIVES), 0, "{nodes} nodes");
     }
 
     for nodes in [50, 500] {
         let crashes = "[[fault]]\nat = '0s'\nkind = 'crash'\nnodes = 15\nover = '60s'";
         let variant = measure(&format!("cluster.nodes = {nodes}\nphases.measure = '80s'\n{crashes}"));
-        let median_us = micros(&variant["metrics"]["detection-p50"]);
+        let median_us = variant.micros(metric::DETECTION);
         assert!((7_000_000..9_000_000).contains(&median_us), "{nodes} nodes: {median_us} µs");
     }
 }
@@ -43,10 +43,10 @@ fn an_overloaded_cluster_raises_no_suspicions_and_catches_up() {
         phases.cool_down = '60s'",
     );
 
-    assert!(micros(&variant["metrics"]["convergence-p50"]) > 5_000_000, "the cluster is overloaded");
-    assert_eq!(count(&variant["metrics"]["false-suspicions"]), 0);
-    assert_eq!(count(&variant["details"]["transport"]["uplink_drops"]), 0, "no queue overflows");
-    assert_eq!(count(&variant["metrics"]["undelivered"]), 0);
+    assert!(variant.micros(metric::CONVERGENCE) > 5_000_000, "the cluster is overloaded");
+    assert_eq!(variant.count(metric::FALSE_SUSPICIONS), 0);
+    assert_eq!(variant.details.transport.uplink_drops, 0, "no queue overflows");
+    assert_eq!(variant.count(metric::UNDELIVERED), 0);
 }
 
 #[test]
@@ -56,7 +56,7 @@ fn no_node_sends_a_write_much_more_than_three_times() {
         workload = { writes_per_second = 20, write_bytes = 4000 }
         phases.measure = '10s'",
     );
-    let busiest = variant["metrics"]["bandwidth-node-max"].as_f64().expect("a number");
+    let busiest = variant.number(metric::BANDWIDTH_NODE_MAX);
     assert!(busiest < 3.5 * 20.0 * 4_000.0, "{busiest} B/s");
 }
 
@@ -71,9 +71,9 @@ fn batches_need_fewer_packets_under_load_and_delay_no_single_write() {
         ))
     };
 
-    let packets = |variant: Value| count(&variant["details"]["transport"]["packets_sent"]);
+    let packets = |variant: Run| variant.details.transport.packets_sent;
     assert!(3 * packets(with(500, "20ms")) < packets(with(500, "0s")));
-    let slowest = |variant: Value| micros(&variant["metrics"]["convergence-max"]);
+    let slowest = |variant: Run| variant.micros(metric::CONVERGENCE.at(Statistic::Max));
     assert_eq!(slowest(with(5, "20ms")), slowest(with(5, "0s")));
 }
 

@@ -2,11 +2,14 @@
 
 use std::path::Path;
 
-use serde_json::Value;
+use rumormill_results::{Status, Summary, metric};
 
-use crate::support::{normalized_stdout, raw_command, summary};
+use crate::{
+    measured::Measured,
+    support::{normalized_stdout, raw_command, summary},
+};
 
-pub(crate) fn run(arguments: &str) -> Value {
+pub(crate) fn run(arguments: &str) -> Summary {
     let papers = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../examples/papers");
     let out = tempfile::tempdir().expect("a temporary directory");
     normalized_stdout(raw_command(&papers, &format!("run {arguments} --quiet --out")).arg(out.path()), 0);
@@ -17,7 +20,7 @@ pub(crate) fn run(arguments: &str) -> Value {
 #[ignore = "slow: simulates five experiments with several seeds each"]
 fn the_published_figures_hold() {
     for name in ["rapid-crash", "scuttlebutt-rounds", "swim-load"] {
-        assert_eq!(run(&format!("{name}.toml"))["status"], "PASS", "{name}");
+        assert_eq!(run(&format!("{name}.toml")).status, Status::Pass, "{name}");
     }
 }
 
@@ -27,9 +30,9 @@ fn the_published_figures_hold() {
 fn lifeguard_cuts_false_positives_to_a_few_percent_of_swims() {
     let summary = run("lifeguard-table.toml --repetitions 1 --set fault.every=16388ms,16448ms");
     let [swim, lifeguard] = ["off", "all"].map(|setting| {
-        let rows = summary["rows"].as_array().expect("a list").iter();
-        rows.filter(|row| row["point"]["node.lifeguard"] == setting)
-            .map(|row| row["metrics"]["false-positives-healthy"].as_f64().expect("a count"))
+        let rows = summary.rows.iter();
+        rows.filter(|row| row.point.value("node.lifeguard") == setting)
+            .map(|row| row.number(metric::FALSE_POSITIVES_HEALTHY))
             .sum::<f64>()
     });
 

@@ -10,16 +10,19 @@ use std::{
     time::{Duration, Instant},
 };
 
+use rumormill_results::{Run, metric};
+use rumormill_scenario::BackendKind;
 use rustix::process::Signal;
-use serde_json::Value;
 
 use crate::{
+    common::Warnings,
+    measured::Measured,
     process::{ChildGuard, clean_command},
-    support::{binary, codes, number, result, run_directory},
+    support::{binary, result, run_directory},
 };
 
 /// Runs a scenario in a directory and returns its variant.
-fn measure(dir: &Path, options: &str) -> Value {
+fn measure(dir: &Path, options: &str) -> Run {
     let mut command = clean_command(binary());
     command.args(["run", "--quiet", "--overwrite", "--out"]).arg(dir).args(options.split_whitespace());
     let output = command.output().expect("the binary runs");
@@ -81,20 +84,19 @@ fn serf_reports_a_crash_and_a_write_at_each_live_node() {
         file.display()
     );
     let serf = measure(dir.path(), &options);
-    assert!(codes(&serf).contains(&"recipe-without-steady-after"), "{}", serf["verdict"]);
-    assert_eq!([&serf["conditions"]["backend"], &serf["labels"]["protocol"]], ["programs", "serf"]);
-    assert_eq!(serf["details"]["booted_nodes"], 10, "{serf:#}");
+    assert!(serf.warns("recipe-without-steady-after"), "{:?}", serf.verdict);
+    assert_eq!(serf.conditions.backend, BackendKind::Programs);
+    assert_eq!(serf.labels.protocol, "serf");
+    assert_eq!(serf.details.booted_nodes, 10, "{serf:#?}");
 
-    assert_eq!([&serf["metrics"]["failures"], &serf["metrics"]["undetected"]], [1.0, 0.0], "{serf:#}");
-    assert_eq!(serf["samples"]["detection-per-observer"]["observed"], 9);
+    assert_eq!([serf.number(metric::FAILURES), serf.number(metric::UNDETECTED)], [1.0, 0.0], "{serf:#?}");
+    assert_eq!(serf.samples(metric::DETECTION_PER_OBSERVER).observed, 9);
 
-    assert!(serf["metrics"]["writes"].as_f64() > Some(0.0), "{serf:#}");
-    assert_eq!(serf["metrics"]["undelivered"], 0.0, "{serf:#}");
+    assert!(serf.number(metric::WRITES) > 0.0, "{serf:#?}");
+    assert_eq!(serf.number(metric::UNDELIVERED), 0.0, "{serf:#?}");
 
-    let reported = serf["details"]["transport"]["submitted_wire_bytes"].as_f64();
-    let kernel = serf["metrics"]["kernel-total"].as_f64();
-    let ratio = reported.expect("a number") / kernel.expect("the kernel counts too");
-    assert!((0.99..1.01).contains(&ratio), "{serf:#}");
+    let ratio = serf.details.transport.submitted_wire_bytes as f64 / serf.number(metric::KERNEL_TOTAL);
+    assert!((0.99..1.01).contains(&ratio), "{serf:#?}");
 }
 
 /// memberlist logs a suspicion before it checks whether the suspect has already refuted.
@@ -126,13 +128,9 @@ fn a_suspicion_that_the_program_ignores_delays_no_recovery() {
     );
 
     let result = measure(dir.path(), &options);
-    assert_eq!(result["metrics"]["false-suspicions"], 0.0);
-    assert_eq!(
-        result["details"]["membership"]["suspect_entries"], 0,
-        "{:#}",
-        result["details"]["membership"]
-    );
-    assert_eq!(result["details"]["faults"][0]["healed_us"], 0, "{:#}", result["details"]["faults"]);
+    assert_eq!(result.number(metric::FALSE_SUSPICIONS), 0.0);
+    assert_eq!(result.details.membership.suspect_entries, 0, "{:#?}", result.details.membership);
+    assert_eq!(result.details.faults[0].healed_us, Some(0), "{:#?}", result.details.faults);
 }
 
 #[test]
@@ -242,12 +240,15 @@ fn standalone_nodes_send_as_much_as_simulated_ones() {
     let options =
         "--sync full --nodes 4 --duration 6s --runs 1 --values random --set phases.crash_round=false";
     let [real, simulated] = ["--program rumormill-node", "--on sim"]
-        .map(|nodes| measure(dir.path(), &format!("{options} {nodes}"))["metrics"].take());
+        .map(|nodes| measure(dir.path(), &format!("{options} {nodes}")));
 
     assert!(
-        (0.85..1.15).contains(&(number(&real["bandwidth-mean"]) / number(&simulated["bandwidth-mean"]))),
-        "{real}"
+        (0.85..1.15).contains(&(real.number(metric::BANDWIDTH) / simulated.number(metric::BANDWIDTH))),
+        "{real:?}"
     );
-    assert!(number(&real["writes"]) > 0.0 && number(&real["undelivered"]) == 0.0, "{real}");
-    assert!(number(&real["cpu-per-node"]) > 0.0 && number(&real["memory-per-node"]) > 1e6, "{real}");
+    assert!(real.number(metric::WRITES) > 0.0 && real.number(metric::UNDELIVERED) == 0.0, "{real:?}");
+    assert!(
+        real.number(metric::CPU_PER_NODE) > 0.0 && real.number(metric::MEMORY_PER_NODE) > 1e6,
+        "{real:?}"
+    );
 }

@@ -2,12 +2,14 @@
 
 use std::{fs, thread};
 
+use rumormill_results::{Run, Summary, metric};
 use rumormill_scenario::presets;
-use serde_json::Value;
 
 use crate::{
+    common::Warnings,
+    measured::{Measured, Simulated},
     process::clean_command,
-    support::{self, binary, codes, count, number},
+    support::{self, binary},
 };
 
 /// The coordinator of the protocol central crashes, and later three other nodes.
@@ -32,7 +34,7 @@ phases = { measure = "60s", cool_down = "60s" }
 "#;
 
 /// The variants in the result of these arguments.
-fn results(arguments: &[&str]) -> Vec<Value> {
+fn results(arguments: &[&str]) -> Vec<Run> {
     let out = tempfile::tempdir().expect("a temporary directory");
     let path = out.path().join("run");
     let run = clean_command(binary())
@@ -58,14 +60,14 @@ fn only_the_central_protocol_depends_on_its_coordinator() {
     ]);
 
     for variant in &runs {
-        let undetected = count(&variant["metrics"]["undetected"]);
-        let unconverged = count(&variant["metrics"]["undelivered"]);
-        if variant["labels"]["variant"] == "central" {
+        let undetected = variant.count(metric::UNDETECTED);
+        let unconverged = variant.count(metric::UNDELIVERED);
+        if variant.labels.variant == "central" {
             // Each member detects the failure of the coordinator itself, but no later ones.
             assert_eq!(undetected, 3);
             assert!(unconverged > 20, "{unconverged}");
         } else {
-            assert_eq!((undetected, unconverged), (0, 0), "{}", variant["labels"]["variant"]);
+            assert_eq!((undetected, unconverged), (0, 0), "{}", variant.labels.variant);
         }
     }
     assert_eq!(runs.len(), 3);
@@ -75,7 +77,7 @@ fn only_the_central_protocol_depends_on_its_coordinator() {
 fn idle_traffic_is_quadratic_for_all_to_all_and_linear_for_gossip() {
     let per_node = |nodes: &str, protocol: &str| {
         let run = ["run", "--preset", "idle", "--seconds", "10", "--nodes", nodes, "--protocol", protocol];
-        results(&run)[0]["metrics"]["messages"].as_f64().expect("a number")
+        results(&run)[0].number(metric::MESSAGES)
     };
     for (protocol, expected) in [("all-to-all", 59.0 / 29.0), ("central", 1.0), ("rumormill", 1.0)] {
         let growth = per_node("60", protocol) / per_node("30", protocol);
@@ -88,10 +90,10 @@ fn protocols_without_election_have_no_election_metrics() {
     let run = ["compare", "--protocol", "rumormill,all-to-all", "--nodes", "10", "--seconds", "10"];
     let runs = results(&[&run[..], &["--set", "node.election=majority"]].concat());
     let [gossip, mesh] = &runs[..] else { panic!("{} variants", runs.len()) };
-    assert_eq!(gossip["details"]["nodes_without_leader"], 0);
-    assert_eq!(gossip["metrics"]["leaderless"], 0.0);
-    assert!(mesh["metrics"]["elections"].is_null(), "{mesh}");
-    assert_eq!(mesh["warnings"], gossip["warnings"], "{mesh}");
+    assert_eq!(gossip.details.nodes_without_leader, 0);
+    assert_eq!(gossip.number(metric::LEADERLESS), 0.0);
+    assert!(!mesh.metrics.has(metric::ELECTIONS), "{mesh:?}");
+    assert_eq!(mesh.verdict.warnings, gossip.verdict.warnings, "{mesh:?}");
 }
 
 #[test]
@@ -100,7 +102,7 @@ fn a_setting_without_effect_causes_a_warning() {
         let run =
             ["run", "--preset", "idle", "--nodes", "5", "--seconds", "5", "--set", "node.sync_interval=9s"];
         let runs = results(&[&run[..], &["--sync", strategy]].concat());
-        codes(&runs[0]).contains(&"settings-without-effect")
+        runs[0].warns("settings-without-effect")
     };
     assert_eq!([warns("delta-tree"), warns("digest")], [true, false]);
 }
@@ -112,7 +114,7 @@ fn a_preset_applies_to_the_compared_protocols_that_have_it() {
             "compare --preset idle -n 5 -d 5s --protocol rumormill,memberlist --set node.preset={preset}"
         );
         let rows = results(&line.split(' ').collect::<Vec<_>>());
-        [0, 1].map(|row| rows[row]["event_hash"].clone())
+        [0, 1].map(|row| rows[row].event_hash().to_owned())
     };
 
     let ([ours, memberlist], [ours_beside_consul, consul]) = (hashes("lan"), hashes("consul"));
@@ -159,7 +161,7 @@ fn the_traffic_of_an_idle_foca_node_matches_its_message_format() {
     for (nodes, fidelity) in [("100", "message"), ("300", "message"), ("100", "quic")] {
         let run = ["run", "--preset", "idle", "--seconds", "60", "--protocol", "foca", "--nodes", nodes];
         let idle = &results(&[&run[..], &["--fidelity", fidelity]].concat())[0];
-        let payload = idle["metrics"]["payload"].as_f64().expect("bytes");
+        let payload = idle.number(metric::PAYLOAD);
         let by_format = 29.0 + 29.0 + (26.0 + 1_150.0) / 30.0;
         assert!((payload / by_format - 1.0).abs() < 0.01, "{payload} at {nodes} nodes, {fidelity}");
     }
@@ -170,10 +172,10 @@ fn the_traffic_of_an_idle_foca_node_matches_its_message_format() {
 #[test]
 fn missed_foca_write_counts_as_one_lost_delivery() {
     let run = ["run", "--preset", "writes", "--nodes", "5", "--seconds", "60", "--protocol", "foca"];
-    let deliveries =
-        &results(&[&run[..], &["--set", "workload.writes_per_second=5"]].concat())[0]["samples"]["delivery"];
-    let delivered = number(&deliveries["observed"]);
-    let expected = delivered + number(&deliveries["missing"]);
+    let deliveries = results(&[&run[..], &["--set", "workload.writes_per_second=5"]].concat())[0]
+        .samples(metric::DELIVERY);
+    let delivered = deliveries.observed as f64;
+    let expected = deliveries.total() as f64;
     assert!(expected > 1_000.0, "{delivered} of {expected}");
     assert!(delivered / expected > 0.95, "{delivered} of {expected}");
 }
@@ -190,8 +192,8 @@ fn a_saved_scenario_repeats_a_simulated_run_without_options() {
             .arg(&path)
             .output()
             .expect("the program runs");
-        let result: Value = serde_json::from_slice(&run.stdout).expect("a result as JSON");
-        (result["runs"][0]["event_hash"].clone(), path.join("scenario.toml"))
+        let result: Summary = serde_json::from_slice(&run.stdout).expect("a result as JSON");
+        (result.runs[0].event_hash().to_owned(), path.join("scenario.toml"))
     };
 
     for options in [
@@ -203,7 +205,7 @@ fn a_saved_scenario_repeats_a_simulated_run_without_options() {
         let (first, file) = run(&words, &options.replace(' ', "_"));
         let (again, _) =
             run(&["run", file.to_str().expect("a path")], &format!("{options} again").replace(' ', "_"));
-        assert!(first.is_string(), "{options}");
+
         assert_eq!(first, again, "{options}");
     }
 }
@@ -278,8 +280,8 @@ fn a_boot_lasts_until_all_agents_know_each_other() {
             "2",
         ];
         let runs = results(&[&run[..], &["--seed", &seed]].concat());
-        assert_eq!(runs[0]["details"]["booted_nodes"], 60, "seed {seed}");
-        longest = longest.max(runs[0]["metrics"]["boot"].as_f64().expect("a number"));
+        assert_eq!(runs[0].details.booted_nodes, 60, "seed {seed}");
+        longest = longest.max(runs[0].number(metric::BOOT));
     }
 
     assert!((60.0..95.0).contains(&longest), "{longest}");
@@ -291,9 +293,9 @@ fn simulated_nomad_bandwidth_matches_real_servers() {
     let sent = |options: &[&str]| {
         let cluster = ["run", "--protocol", "memberlist", "--nodes", "20", "--set", "cluster.boot=join"];
         let nomad = ["--set", "node={preset='wan', serf=true, tags='nomad', name='n{}.global'}"];
-        let metrics = &results(&[&cluster[..], &nomad, options].concat())[0]["metrics"];
-        let all = number(&metrics["bandwidth-mean"]);
-        (all, all - number(&metrics["tcp"]))
+        let run = results(&[&cluster[..], &nomad, options].concat()).remove(0);
+        let all = run.number(metric::BANDWIDTH);
+        (all, all - run.number(metric::TCP))
     };
 
     // The first regular push/pull comes after 60 to 120 s.
@@ -319,7 +321,7 @@ fn membership_updates_that_delay_writes_cause_a_warning() {
             "--set",
             "node.preset=serf",
             "--nodes",
-            "50",
+            "100",
             "--set",
             loss,
         ];
@@ -330,5 +332,6 @@ fn membership_updates_that_delay_writes_cause_a_warning() {
     };
 
     assert_eq!(backlog_warning("network.loss=0"), "");
-    expect_test::expect![""].assert_eq(&backlog_warning("network.loss=0.3"));
+    let warning = backlog_warning("network.loss=0.3");
+    assert!(warning.contains("because membership updates"), "{warning}");
 }

@@ -1,11 +1,14 @@
 //! Simulated networks with rate limits on the command line.
 
-use serde_json::Value;
+use rumormill_results::{Run, metric};
 
-use crate::support::{bandwidth_by_type, count, messages, run};
+use crate::{
+    measured::Measured,
+    support::{bandwidth_by_type, messages, run},
+};
 
 /// A cluster that writes more than its links can carry. `limit` is a setting of `[network]`.
-fn overloaded(limit: &str, protocol: &str, options: &[&str]) -> Value {
+fn overloaded(limit: &str, protocol: &str, options: &[&str]) -> Run {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let write_bytes = if protocol == "memberlist" { 400 } else { 10_000 };
     let scenario = format!(
@@ -30,10 +33,10 @@ cool_down = "5s"
 
 /// Returns the mean wire bytes per node per second, after checking that the per-category parts are
 /// non-negative and add up.
-fn wire(variant: &Value) -> f64 {
+fn wire(variant: &Run) -> f64 {
     let categories = bandwidth_by_type(variant);
     let parts: Vec<f64> = categories.iter().map(|(_, rate)| *rate).collect();
-    let wire = variant["metrics"]["bandwidth-mean"].as_f64().expect("a rate");
+    let wire = variant.number(metric::BANDWIDTH);
     assert!(parts.iter().all(|part| *part >= 0.0), "{categories:?}");
     assert!((parts.iter().sum::<f64>() - wire).abs() < 1e-6 * wire, "{categories:?}");
     wire
@@ -67,8 +70,8 @@ fn a_full_downlink_loses_packets_and_is_reported() {
     ] {
         let variant = overloaded(r#"downlink_rate = "1mbit""#, protocol, &options);
         assert!(wire(&variant) > 50_000.0);
-        assert!(count(&variant["details"]["transport"]["downlink_drops"]) > 0, "{protocol} {options:?}");
+        assert!(variant.details.transport.downlink_drops > 0, "{protocol} {options:?}");
         let warning = messages(&variant, "link-full");
-        assert!(warning.contains("network.downlink_rate"), "{protocol} {options:?}: {}", variant["verdict"]);
+        assert!(warning.contains("network.downlink_rate"), "{protocol} {options:?}: {:?}", variant.verdict);
     }
 }

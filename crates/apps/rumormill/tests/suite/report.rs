@@ -2,13 +2,15 @@
 
 use std::{collections::BTreeMap, fs, path::Path};
 
+use rumormill_results::{Statistic, metric};
 use serde_json::{Value, json};
 
 use crate::{
+    common::Json,
+    measured::Measured,
     process::clean_command,
     support::{
-        assert_snapshot, binary, error_message, number, output, read_json, result, run_directories,
-        run_directory,
+        assert_snapshot, binary, error_message, output, read_json, result, run_directories, run_directory,
     },
 };
 
@@ -76,7 +78,7 @@ fn poison(json: &mut Value, text: &str) {
         Value::Array(all) => all.iter_mut().for_each(|one| poison(one, text)),
         Value::Object(all) => {
             // The rows of a summary list only the codes of their warnings.
-            let is_row = all.contains_key("conditions");
+            let is_row = all.contains_key("conditions") && all.contains_key("status");
             for (key, value) in all {
                 match value {
                     Value::String(printed)
@@ -115,7 +117,7 @@ fn strings_in_an_untrusted_result_cannot_control_the_terminal() {
         let out = dir.join(out);
         let results = run_directories(&out).into_iter().map(|run| run.join("result.json"));
         for file in results.chain([out.join("summary.json")]) {
-            let mut json = read_json(&file);
+            let mut json: Value = read_json(&file);
             poison(&mut json, "\u{1b}]0;title\u{7}\u{9b}2J\r\nFAKE line\u{202e}");
             fs::write(&file, json.to_string()).expect("writable");
         }
@@ -129,7 +131,8 @@ fn strings_in_an_untrusted_result_cannot_control_the_terminal() {
         "diff old new --markdown",
         "diff old/delta-r1 new/delta-r1",
     ] {
-        let (_, printed) = rumormill(dir, &command.split(' ').collect::<Vec<_>>());
+        let (code, printed) = rumormill(dir, &command.split(' ').collect::<Vec<_>>());
+        assert_ne!(code, Some(2), "{command} must show the result instead of rejecting it: {printed:?}");
         assert!(printed.contains("title"), "{command}: {printed:?}");
         let controls = |c: char| (c.is_control() && c != '\n') || c == '\u{202e}';
         assert!(!printed.contains(controls), "{command}: {printed:?}");
@@ -234,10 +237,10 @@ fn unreadable_results_are_rejected() {
 #[test]
 fn the_schema_is_printed() {
     let (code, schema) = rumormill(Path::new("."), &["keys", "metrics", "--schema"]);
-    let schema: Value = serde_json::from_str(&schema).expect("it is JSON");
+    let schema = Json::parse(schema);
     assert_eq!(code, Some(0));
     assert_eq!(schema["title"], "Run");
-    assert!(schema["properties"]["metrics"].is_object(), "flattened keys are there");
+    assert!(matches!(schema["properties"]["metrics"], Json::Object(_)), "flattened keys are there");
 }
 
 #[test]
@@ -305,8 +308,9 @@ fn the_time_series_agrees_with_the_summary() {
             rows[1..].iter().filter_map(|row| row[index].parse().ok()).collect()
         };
 
-        let metrics = &result(&out)["metrics"];
-        let [p99, max] = ["convergence-p99", "convergence-max"].map(|name| number(&metrics[name]));
+        let run = result(&out);
+        let [p99, max] = [metric::CONVERGENCE_P99, metric::CONVERGENCE.at(Statistic::Max)]
+            .map(|metric| run.number(metric));
         let peak = column("convergence-p99").into_iter().fold(0.0, f64::max);
         assert!((0.99 * p99..=1.01 * max).contains(&peak), "{options}: {peak} vs. {p99}");
     }

@@ -9,9 +9,13 @@ use std::{
     thread,
 };
 
-use serde_json::Value;
+use rumormill_results::{Conditions, Row, Run, RunEntry, Status, Summary, metric};
+use rumormill_scenario::BackendKind;
 
-use crate::support::{REPOSITORY, count, items, number, raw_command, read_json, summary, text};
+use crate::{
+    measured::{Measured, Simulated},
+    support::{REPOSITORY, raw_command, read_json, summary},
+};
 
 const MAX_NODES: u64 = 1_000;
 
@@ -26,16 +30,16 @@ fn the_smallest_cluster_of_each_simulated_variant_repeats() {
         let has_strategies = scenario.remove("matrix").is_some_and(|axes| axes.get("node.sync").is_some());
 
         for row in smallest_rows(&saved) {
-            let is_in_row = |run: &&Value| run["variant"] == row["variant"] && run["point"] == row["point"];
-            let run = items(&saved["runs"]).iter().find(is_in_row).expect("a run");
+            let is_in_row = |run: &&RunEntry| run.variant == row.variant && run.point == row.point;
+            let run = saved.runs.iter().find(is_in_row).expect("a run");
 
-            let fidelity = text(&row["conditions"]["fidelity"]);
-            let mut options = vec![format!("--seed={}", run["seed"]), format!("--fidelity={fidelity}")];
-            for (key, value) in run["point"].as_object().expect("an object") {
-                options.push(format!("--set={key}={}", value.as_str().unwrap_or(&value.to_string())));
+            let fidelity = conditions(row).fidelity.as_deref().expect("a simulation has a fidelity");
+            let mut options = vec![format!("--seed={}", run.seed), format!("--fidelity={fidelity}")];
+            for (key, value) in run.point.pairs() {
+                options.push(format!("--set={key}={value}"));
             }
             if has_strategies {
-                options.push(format!("--sync={}", text(&row["variant"])));
+                options.push(format!("--sync={}", row.variant));
             }
             replays.push((directory.clone(), scenario.to_string(), options, run.clone()));
         }
@@ -58,9 +62,9 @@ fn the_smallest_cluster_of_each_simulated_variant_repeats() {
 #[ignore = "slow: simulates up to 1,000 nodes"]
 fn single_simulations_repeat() {
     for directory in directories_with(&["result.json"]) {
-        let saved = read_json(&directory.join("result.json"));
-        if is_small_simulation(&saved["conditions"]) && saved["labels"]["protocol"] != "library" {
-            assert_repeats(&directory, text(&saved["origin"]["scenario_toml"]), &[], &saved);
+        let saved: Run = read_json(&directory.join("result.json"));
+        if is_small_simulation(&saved.conditions) && saved.labels.protocol != "library" {
+            assert_repeats(&directory, &saved.origin.scenario_toml, &[], &saved);
         }
     }
 }
@@ -74,12 +78,12 @@ fn the_comparison_in_the_readme_repeats() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let saved = summary(&Path::new(REPOSITORY).join("bench-results/compare"));
     let measured = measure(dir.path(), "compare", &[]);
-    assert_eq!(measured["status"], "OK");
+    assert_eq!(measured.status, Status::Ok);
 
-    for (index, old) in items(&saved["rows"]).iter().enumerate() {
-        for metric in ["bandwidth-mean", "convergence-p50", "convergence-p99", "detection-p50"] {
-            let ratio = number(&measured["rows"][index]["metrics"][metric]) / number(&old["metrics"][metric]);
-            assert!((ratio - 1.0).abs() <= TOLERANCE, "{metric} of {} changed by {ratio}", old["variant"]);
+    for (index, old) in saved.rows.iter().enumerate() {
+        for metric in [metric::BANDWIDTH, metric::CONVERGENCE, metric::CONVERGENCE_P99, metric::DETECTION] {
+            let ratio = measured.rows[index].number(metric) / old.number(metric);
+            assert!((ratio - 1.0).abs() <= TOLERANCE, "{metric} of {} changed by {ratio}", old.variant);
         }
     }
 }
@@ -97,30 +101,34 @@ pub(crate) fn directories_with(files: &[&str]) -> Vec<PathBuf> {
     found
 }
 
-fn is_small_simulation(conditions: &Value) -> bool {
-    conditions["backend"] == "sim" && count(&conditions["nodes"]) <= MAX_NODES
+fn conditions(row: &Row) -> &Conditions {
+    row.conditions.as_ref().expect("a saved row has run")
 }
 
-fn smallest_rows(summary: &Value) -> Vec<&Value> {
-    let mut rows: Vec<_> = items(&summary["rows"]).iter().collect();
-    rows.sort_by_key(|row| count(&row["conditions"]["nodes"]));
+fn is_small_simulation(conditions: &Conditions) -> bool {
+    conditions.backend == BackendKind::Sim && conditions.nodes <= MAX_NODES
+}
+
+fn smallest_rows(summary: &Summary) -> Vec<&Row> {
+    let mut rows: Vec<_> = summary.rows.iter().collect();
+    rows.sort_by_key(|row| conditions(row).nodes);
 
     let mut variants = BTreeSet::new();
-    rows.retain(|row| is_small_simulation(&row["conditions"]) && variants.insert(text(&row["variant"])));
+    rows.retain(|row| is_small_simulation(conditions(row)) && variants.insert(&row.variant));
     rows
 }
 
-fn assert_repeats(directory: &Path, scenario: &str, options: &[String], saved: &Value) {
+fn assert_repeats(directory: &Path, scenario: &str, options: &[String], saved: &(impl Measured + Simulated)) {
     let dir = tempfile::tempdir().expect("a temporary directory");
     fs::write(dir.path().join("scenario.toml"), scenario).expect("writable");
-    let run = &measure(dir.path(), "run scenario.toml --on sim --repetitions 1", options)["runs"][0];
+    let run = &measure(dir.path(), "run scenario.toml --on sim --repetitions 1", options).runs[0];
 
-    assert_eq!(run["event_hash"], saved["event_hash"], "{} {options:?}", directory.display());
-    let ratio = number(&run["metrics"]["bandwidth-mean"]) / number(&saved["metrics"]["bandwidth-mean"]);
+    assert_eq!(run.event_hash(), saved.event_hash(), "{} {options:?}", directory.display());
+    let ratio = run.number(metric::BANDWIDTH) / saved.number(metric::BANDWIDTH);
     assert!((ratio - 1.0).abs() < 1e-9, "{} {options:?}: bandwidth changed by {ratio}", directory.display());
 }
 
-fn measure(dir: &Path, arguments: &str, options: &[String]) -> Value {
+fn measure(dir: &Path, arguments: &str, options: &[String]) -> Summary {
     let output =
         raw_command(dir, arguments).args(options).args(["-q", "--out=out"]).output().expect("it runs");
     assert!(matches!(output.status.code(), Some(0 | 1)), "{options:?}: {output:?}");

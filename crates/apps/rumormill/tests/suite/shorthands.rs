@@ -2,7 +2,12 @@
 
 use std::path::Path;
 
-use crate::support::{assert_errors, measure, normalized_stdout, number, raw_command};
+use rumormill_results::metric;
+
+use crate::{
+    measured::Measured,
+    support::{assert_errors, measure, normalized_stdout, raw_command},
+};
 
 fn stdout(line: &str) -> String {
     normalized_stdout(&mut raw_command(Path::new("."), line), 0)
@@ -74,8 +79,7 @@ fn keys_lists_one_protocol_but_searches_all() {
 fn the_boot_time_ends_when_all_nodes_know_each_other() {
     for backend in ["sim", "local"] {
         let line = format!("run --preset idle --on {backend} -d 3s --latency 200ms --set cluster.boot=join");
-        let boot =
-            |options| number(&measure(Path::new("."), &format!("{line} {options}"))[0]["metrics"]["boot"]);
+        let boot = |options| measure(Path::new("."), &format!("{line} {options}"))[0].number(metric::BOOT);
 
         // Seed nodes know each other before they connect, but a join takes at least a round trip.
         assert!(boot("-n 17 --set cluster.seeds=17") < 0.4, "{backend}");

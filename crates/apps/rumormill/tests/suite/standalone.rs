@@ -12,10 +12,13 @@ use std::{
 };
 
 use rustix::process::{Pid, Signal, kill_process};
-use serde_json::{Value, json};
+use serde_json::json;
 use tempfile::{NamedTempFile, tempdir};
 
-use crate::support::{REPOSITORY, assert_errors, error_message, output, raw_command};
+use crate::{
+    common::Json,
+    support::{REPOSITORY, assert_errors, error_message, output, raw_command},
+};
 
 const TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -67,7 +70,7 @@ impl Process {
 
     #[track_caller]
     fn wait_for_state(&self, id: u16, state: &str) {
-        let matches = |member: &Value| member["id"] == id && member["state"] == state;
+        let matches = |member: &Json| member["id"] == id && member["state"] == state;
         self.wait_for(|_| self.list("/members").into_iter().find(matches));
     }
 
@@ -75,7 +78,7 @@ impl Process {
         self.wait_for_line(message).rsplit("address=").next().expect("an address").to_owned()
     }
 
-    fn list(&self, path: &str) -> Vec<Value> {
+    fn list(&self, path: &str) -> Vec<Json> {
         serde_json::from_str(&self.request("GET", path, "").1).expect("a JSON array")
     }
 

@@ -2,9 +2,13 @@
 
 use std::{path::Path, process::Command};
 
-use serde_json::Value;
+use rumormill_results::{Run, VerdictStatus, metric};
 
-use crate::support::{codes, error_message, normalized_stdout, number, output, raw_command, result};
+use crate::{
+    common::Warnings,
+    measured::Measured,
+    support::{error_message, normalized_stdout, output, raw_command, result},
+};
 
 fn with_store(dir: &Path, bug: &str, arguments: &str) -> Command {
     with_wrapped_store(dir, "", bug, arguments)
@@ -18,7 +22,7 @@ fn with_wrapped_store(dir: &Path, wrapper: &str, bug: &str, arguments: &str) -> 
     command
 }
 
-fn measure(bug: &str, options: &str) -> Value {
+fn measure(bug: &str, options: &str) -> Run {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let arguments = format!("run --nodes 5 --duration 20s --runs 1 --quiet --out out {options}");
     with_store(dir.path(), bug, &arguments).output().expect("the binary runs");
@@ -30,13 +34,13 @@ fn measure(bug: &str, options: &str) -> Value {
 fn a_store_starts_with_its_state_or_the_run_is_invalid() {
     // Each node sends five nodes' state twice per second.
     let idle = measure("none", "--rate 0 --state-size 20kB --value-size 1kB");
-    assert!((2e5..2.3e5).contains(&number(&idle["metrics"]["bandwidth-mean"])), "{}", idle["metrics"]);
+    assert!((2e5..2.3e5).contains(&idle.number(metric::BANDWIDTH)), "{:?}", idle.metrics);
 
     let deaf = measure("deaf", "--rate 0");
     assert!(
-        deaf["verdict"] == "invalid" && codes(&deaf).contains(&"incomplete-state"),
-        "{}",
-        deaf["warnings"]
+        deaf.verdict.status == VerdictStatus::Invalid && deaf.warns("incomplete-state"),
+        "{:?}",
+        deaf.verdict
     );
 }
 
@@ -60,8 +64,8 @@ fn only_an_overwrite_excuses_a_missing_write() {
         ("stale", "", true),
         ("no-history", restart, true),
     ] {
-        let metrics = &measure(bug, options)["metrics"];
-        assert_eq!(number(&metrics["undelivered"]) > 0.0, loses_writes, "{bug} {options}: {metrics}");
+        let run = measure(bug, options);
+        assert_eq!(run.number(metric::UNDELIVERED) > 0.0, loses_writes, "{bug} {options}: {:?}", run.metrics);
     }
 
     let dir = tempfile::tempdir().expect("a temporary directory");
@@ -76,7 +80,7 @@ fn only_an_overwrite_excuses_a_missing_write() {
 fn a_restarted_node_must_recover_the_initial_keys() {
     let options = "--rate 0 --set fault=[{at='5s',kind='restart',nodes=[3],for='2s'}]";
     for (bug, lost_keys) in [("none", None), ("no-history", Some(40.0)), ("no-own", Some(8.0))] {
-        assert_eq!(measure(bug, options)["metrics"]["lost-keys"].as_f64(), lost_keys, "{bug}");
+        assert_eq!(measure(bug, options).metrics.number(metric::LOST_KEYS), lost_keys, "{bug}");
     }
 }
 
@@ -118,9 +122,9 @@ fn a_misspelled_setting_is_rejected() {
 #[ignore = "requires Python; run by .ci/run"]
 fn cpu_and_memory_are_those_of_the_adapter() {
     // Each node spins for 5 ms of CPU time per second, and the five share 100 MB.
-    let metrics = &measure("heavy", "")["metrics"];
-    assert!((0.005..0.02).contains(&number(&metrics["cpu-per-node"])), "{metrics}");
-    assert!((20e6..30e6).contains(&number(&metrics["memory-per-node"])), "{metrics}");
+    let run = measure("heavy", "");
+    assert!((0.005..0.02).contains(&run.number(metric::CPU_PER_NODE)), "{:?}", run.metrics);
+    assert!((20e6..30e6).contains(&run.number(metric::MEMORY_PER_NODE)), "{:?}", run.metrics);
 
     let dir = tempfile::tempdir().expect("a temporary directory");
     for bug in ["none", "heavy"] {
@@ -141,8 +145,8 @@ fn the_cpu_time_of_a_wrapper_includes_its_descendants() {
     let arguments = "run --nodes 5 --duration 20s --runs 1 --quiet --out out";
     normalized_stdout(&mut with_wrapped_store(dir.path(), "sh wrapper.sh ", "heavy", arguments), 0);
 
-    let metrics = &result(&dir.path().join("out"))["metrics"];
-    assert!((0.005..0.02).contains(&number(&metrics["cpu-per-node"])), "{metrics}");
+    let run = result(&dir.path().join("out"));
+    assert!((0.005..0.02).contains(&run.number(metric::CPU_PER_NODE)), "{:?}", run.metrics);
 }
 
 #[test]

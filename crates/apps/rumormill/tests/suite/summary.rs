@@ -9,11 +9,13 @@ use std::{
 };
 
 use rumormill_report::{Detail, Layout};
-use rumormill_results::Report;
-use serde_json::Value;
+use rumormill_results::{Report, Status, Summary};
 use tempfile::TempDir;
 
-use crate::support::{assert_snapshot, command, output, raw_command};
+use crate::{
+    common::Json,
+    support::{assert_snapshot, command, output, raw_command},
+};
 
 const TINY: &str = "--on sim --nodes 5 --duration 5s";
 
@@ -49,8 +51,8 @@ fn read(dir: &TempDir, name: &str) -> String {
     fs::read_to_string(dir.path().join(name)).unwrap_or_else(|error| panic!("{name}: {error}"))
 }
 
-fn json(text: &str) -> Value {
-    serde_json::from_str(text).expect("JSON")
+fn parse_summary(text: &str) -> Summary {
+    serde_json::from_str(text).expect("a summary")
 }
 
 fn records(table: &str) -> Vec<BTreeMap<String, String>> {
@@ -145,10 +147,10 @@ fn a_failed_threshold_fails_in_every_output_and_again_from_the_saved_scenario() 
         );
         assert_eq!(read(&dir, "junit.xml").matches(r#"<failure message="FAIL "#).count(), 1, "{verb}");
 
-        let first = json(&read(&dir, &format!("out/{result}")));
-        let again = json(&run(&dir, &format!("{verb} out/scenario.toml --json"), 1));
-        assert_eq!([&first["status"], &again["status"]], ["FAIL"; 2]);
-        assert_eq!(first["thresholds"], again["thresholds"]);
+        let first = parse_summary(&read(&dir, &format!("out/{result}")));
+        let again = parse_summary(&run(&dir, &format!("{verb} out/scenario.toml --json"), 1));
+        assert_eq!([first.status, again.status], [Status::Fail; 2]);
+        assert_eq!(first.thresholds, again.thresholds);
     }
 }
 
@@ -182,8 +184,8 @@ fn runs_comparisons_and_sweeps_share_one_directory_layout() {
         assert_eq!(entries(&out), expected);
         assert!(rows.iter().all(|row| out.join(format!("histograms/{row}.hlog")).is_file()));
 
-        for run in json(&text)["runs"].as_array().expect("a list") {
-            let files = entries(&out.join(run["directory"].as_str().expect("a name")));
+        for run in parse_summary(&text).runs {
+            let files = entries(&out.join(run.directory));
             for name in ["result.json", "scenario.toml", "series.csv", "histograms.hlog"] {
                 assert!(files.contains(name), "{name} is not in {files:?}");
             }
@@ -195,7 +197,7 @@ fn runs_comparisons_and_sweeps_share_one_directory_layout() {
 fn both_csv_files_have_the_same_metrics_and_agree_with_the_json() {
     let dir = dir();
     let arguments = "compare --sync full,delta --on sim --nodes 5,6 -d 5s --repetitions 2 --json --out out";
-    let summary = json(&run(&dir, arguments, 0));
+    let summary = Json::parse(run(&dir, arguments, 0));
     let [rows, runs] = ["out/summary.csv", "out/runs.csv"].map(|name| read(&dir, name));
 
     let header = rows.lines().next().expect("a header");
@@ -212,14 +214,16 @@ fn both_csv_files_have_the_same_metrics_and_agree_with_the_json() {
         for (index, record) in records.iter().enumerate() {
             let entry = &summary[key][index];
             assert_eq!(entry["variant"], record["variant"]);
-            assert_eq!(entry["point"]["cluster.nodes"], json(&record["cluster.nodes"]));
+            assert_eq!(entry["point"]["cluster.nodes"], Json::parse(&record["cluster.nodes"]));
             assert_eq!(record["status"], "OK");
             for name in metrics.split(',') {
-                assert_eq!(record[name].parse().ok(), entry["metrics"][name].as_f64(), "{name} in {key}");
+                let saved = entry["metrics"].get(name).map(Json::number);
+                assert_eq!(record[name].parse().ok(), saved, "{name} in {key}");
             }
-            if let Some(directory) = entry["directory"].as_str() {
-                let result = json(&read(&dir, &format!("out/{directory}/result.json")));
-                assert_eq!(result["seed"], json(&record["seed"]));
+            if key == "runs" {
+                let directory = entry["directory"].text();
+                let result = Json::parse(read(&dir, &format!("out/{directory}/result.json")));
+                assert_eq!(result["seed"], Json::parse(&record["seed"]));
                 assert_eq!(result["event_hash"], record["event_hash"]);
             }
         }
@@ -230,13 +234,12 @@ fn both_csv_files_have_the_same_metrics_and_agree_with_the_json() {
 fn report_without_a_directory_lists_each_result_with_its_status_and_title() {
     let dir = dir();
     let results = [("--seed 7", 0), ("--threshold bandwidth<1B/s", 1)]
-        .map(|(option, code)| json(&run(&dir, &format!("run {TINY} --json {option}"), code)));
+        .map(|(option, code)| parse_summary(&run(&dir, &format!("run {TINY} --json {option}"), code)));
 
     let text = run(&dir, "report", 0);
     assert!(entries(&dir.path().join("runs")).iter().all(|name| text.contains(name)), "{text}");
     for summary in results {
-        let report =
-            Report { summary: serde_json::from_value(summary).expect("a summary"), ..Report::default() };
+        let report = Report { summary, ..Report::default() };
         let Layout { status, title, .. } = Layout::new(&report, Detail::Summary);
         assert!(text.contains(&format!("  {:7}  {title}\n", status.to_string())), "{text}");
     }
@@ -271,12 +274,12 @@ fn the_summary_records_its_origin_but_no_outside_paths() {
         let name = directory.path().file_name().expect("a name").to_string_lossy();
         assert!(!text.contains(&*name), "{name} in {text}");
     }
-    let summary = json(&text);
+    let summary = Json::parse(&text);
     assert_eq!(summary["command"], format!("rumormill run {TINY} .../mine.toml --values .../values.txt"));
     assert_eq!(summary["schema_version"], 5);
-    assert!(humantime::parse_rfc3339(summary["started_at"].as_str().expect("text")).is_ok());
+    assert!(humantime::parse_rfc3339(summary["started_at"].text()).is_ok());
     assert!(run(&dir, "--version", 0).split_whitespace().any(|word| summary["version"] == word));
-    assert!(summary["machine"]["cores"].as_u64() >= Some(1));
+    assert!(summary["machine"]["cores"].number() >= 1.0);
 }
 
 #[test]
@@ -323,7 +326,7 @@ fn finished_variants_survive_the_failure_of_another() {
         assert_eq!([&finished["status"], &failed["status"]], ["OK", "INVALID"], "{text}");
         assert!(finished["bandwidth-mean"].parse().is_ok_and(|bandwidth: f64| bandwidth > 0.0));
         assert_eq!([&failed["bandwidth-mean"], &failed["warnings"]], ["", "run-failed"]);
-        assert_eq!(json(&read(&dir, "out/healthy-r1/result.json"))["verdict"], "valid");
+        assert_eq!(Json::parse(read(&dir, "out/healthy-r1/result.json"))["verdict"], "valid");
         assert_eq!(run(&dir, "report out", 0), text);
     }
 }

@@ -10,10 +10,15 @@ use std::{
 };
 
 use expect_test::expect_file;
-use serde_json::Value;
+use itertools::Itertools;
+use rumormill_results::{Run, Summary};
+use serde::de::DeserializeOwned;
 use tempfile::TempDir;
 
-use crate::process::clean_command;
+use crate::{
+    common::{Json, Warnings},
+    process::clean_command,
+};
 
 pub(crate) const REPOSITORY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../..");
 
@@ -97,17 +102,16 @@ pub(crate) fn assert_errors(name: &str, cases: &[(&str, &str)]) {
 
 /// Checks that the output of `diff --json` reports a setting with its old and new values.
 #[track_caller]
-pub(crate) fn assert_setting_differs(diff: &Value, key: &str, old: &str, new: &str) {
-    let lists = ["reasons", "different_settings", "different_defaults"]
-        .map(|name| diff[name].as_array().expect("a list"));
-    let is_reported = lists.into_iter().flatten().filter_map(Value::as_str).any(|text| {
+pub(crate) fn assert_setting_differs(diff: &Json, key: &str, old: &str, new: &str) {
+    let lists = ["reasons", "different_settings", "different_defaults"].map(|name| diff[name].items());
+    let is_reported = lists.into_iter().flatten().map(Json::text).any(|text| {
         [key, old, new].into_iter().try_fold(text, |rest, part| Some(rest.split_once(part)?.1)).is_some()
     });
     assert!(is_reported, "no change of {key} from {old} to {new} in {lists:?}");
 }
 
 /// Runs a scenario in the simulator, and returns its result.
-pub(crate) fn run(dir: &Path, scenario: &str, options: &[&str]) -> Value {
+pub(crate) fn run(dir: &Path, scenario: &str, options: &[&str]) -> Run {
     let file = dir.join("scenario.toml");
     fs::write(&file, over_idle(scenario)).expect("writable");
     let out = dir.join("out");
@@ -121,7 +125,7 @@ pub(crate) fn run(dir: &Path, scenario: &str, options: &[&str]) -> Value {
 }
 
 /// Runs a command that must succeed, and returns the result of each run.
-pub(crate) fn measure(dir: &Path, arguments: &str) -> Vec<Value> {
+pub(crate) fn measure(dir: &Path, arguments: &str) -> Vec<Run> {
     let out = tempfile::tempdir().expect("a temporary directory");
     normalized_stdout(command(dir, arguments).args(["--quiet", "--out"]).arg(out.path()), 0);
     results(out.path())
@@ -136,26 +140,27 @@ pub(crate) fn with_trace(rows: &str) -> TempDir {
 }
 
 /// Runs a command that saves a single run in `out` and exits with `code`. Returns its output as one line, and the run.
-pub(crate) fn page_and_run(dir: &Path, arguments: &str, code: i32) -> (String, rumormill::Run) {
+pub(crate) fn page_and_run(dir: &Path, arguments: &str, code: i32) -> (String, Run) {
     let page = normalized_stdout(command(dir, arguments).args(["--quiet", "--overwrite", "--out=out"]), code);
-    (page, serde_json::from_value(result(&dir.join("out"))).expect("a run"))
+    (page, result(&dir.join("out")))
 }
 
-pub(crate) fn read_json(file: &Path) -> Value {
+pub(crate) fn read_json<T: DeserializeOwned>(file: &Path) -> T {
     let content = fs::read(file).unwrap_or_else(|error| panic!("{}: {error}", file.display()));
-    serde_json::from_slice(&content).expect("JSON")
+    serde_json::from_slice(&content).unwrap_or_else(|error| panic!("{}: {error}", file.display()))
 }
 
 /// The `summary.json` of the result in `out`.
-pub(crate) fn summary(out: &Path) -> Value {
+pub(crate) fn summary(out: &Path) -> Summary {
     read_json(&out.join("summary.json"))
 }
 
 /// The subdirectories of the runs that have a `result.json`, in the order of the summary.
 pub(crate) fn run_directories(out: &Path) -> Vec<PathBuf> {
-    let summary = summary(out);
-    let runs = summary["runs"].as_array().expect("a list").iter();
-    runs.map(|run| out.join(run["directory"].as_str().expect("a name")))
+    summary(out)
+        .runs
+        .iter()
+        .map(|run| out.join(&run.directory))
         .filter(|directory| directory.join("result.json").exists())
         .collect()
 }
@@ -167,40 +172,13 @@ pub(crate) fn run_directory(out: &Path) -> PathBuf {
 }
 
 /// The `result.json` of the only saved run.
-pub(crate) fn result(out: &Path) -> Value {
+pub(crate) fn result(out: &Path) -> Run {
     read_json(&run_directory(out).join("result.json"))
 }
 
 /// The `result.json` of each saved run.
-pub(crate) fn results(out: &Path) -> Vec<Value> {
+pub(crate) fn results(out: &Path) -> Vec<Run> {
     run_directories(out).iter().map(|run| read_json(&run.join("result.json"))).collect()
-}
-
-#[track_caller]
-pub(crate) fn number(value: &Value) -> f64 {
-    value.as_f64().expect("a number")
-}
-
-#[track_caller]
-pub(crate) fn text(value: &Value) -> &str {
-    value.as_str().expect("a string")
-}
-
-#[track_caller]
-pub(crate) fn items(list: &Value) -> &[Value] {
-    list.as_array().expect("a list")
-}
-
-#[track_caller]
-pub(crate) fn count(value: &Value) -> u64 {
-    assert!(value.as_f64().is_some_and(|number| number.fract() == 0.0), "not a count: {value}");
-    number(value) as u64
-}
-
-/// Converts a metric in seconds.
-#[track_caller]
-pub(crate) fn micros(seconds: &Value) -> u64 {
-    (number(seconds) * 1e6).round() as u64
 }
 
 /// Checks the command's exit code and returns its stdout with all whitespace collapsed.
@@ -220,15 +198,21 @@ pub(crate) fn simulate(dir: &Path, scenario: &str, options: &str) -> String {
     )
 }
 
-/// The warning codes of a run, a summary or a load test.
-pub(crate) fn codes(result: &Value) -> Vec<&str> {
-    items(&result["warnings"]).iter().map(|warning| text(&warning["code"])).collect()
+/// Whether the summary or any of its parts has a warning with this code.
+pub(crate) fn warns_anywhere(summary: &Summary, code: &str) -> bool {
+    summary.warns(code)
+        || summary.load_tests().iter().any(|test| test.warns(code))
+        || summary.rows.iter().any(|row| row.warns(code))
+        || summary.runs.iter().any(|run| run.warns(code))
 }
 
 /// A run's messages with this code, which tell apart the causes that share it. Numbers are masked.
-pub(crate) fn messages(result: &Value, code: &str) -> String {
-    let matching = items(&result["warnings"]).iter().filter(|warning| warning["code"] == code);
-    matching.map(|warning| mask_numbers(text(&warning["text"]))).collect()
+pub(crate) fn messages(run: &Run, code: &str) -> String {
+    if !run.warns(code) {
+        return String::new();
+    }
+    let matching = run.verdict.warnings.iter().filter(|warning| warning.code == code);
+    matching.map(|warning| mask_numbers(&warning.text)).collect()
 }
 
 /// Wraps `text` and replaces each number with `#`, so that a snapshot doesn't depend on measured values.
@@ -240,10 +224,10 @@ pub(crate) fn mask_numbers(text: &str) -> String {
     rumormill_results::text::paragraph(100, "", &words.join(" "))
 }
 
-/// The bandwidth of each message type in a run or a row.
-pub(crate) fn bandwidth_by_type(result: &Value) -> Vec<(&str, f64)> {
-    let metrics = result["metrics"].as_object().expect("an object").iter();
-    metrics.filter_map(|(name, rate)| Some((name.strip_prefix("bandwidth-for-")?, number(rate)))).collect()
+/// The bandwidth of each message type in a run, in alphabetical order.
+pub(crate) fn bandwidth_by_type(run: &Run) -> Vec<(&'static str, f64)> {
+    let rates = run.metrics.iter().filter_map(|(metric, rate)| Some((metric.message_type?, rate.number)));
+    rates.sorted_by_key(|(name, _)| *name).collect()
 }
 
 /// Completes a scenario with the keys of the `idle` preset, so that nothing happens unless it says so. Values are

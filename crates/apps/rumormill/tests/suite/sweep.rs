@@ -9,11 +9,12 @@ use std::{
     time::{Duration, Instant},
 };
 
-use serde_json::Value;
+use rumormill_results::{Run, RunEntry, Status, Summary, VerdictStatus, metric};
 
 use crate::{
+    measured::{Measured, Simulated},
     process::{ChildGuard, clean_command},
-    support::{binary, command, output, raw_command, summary},
+    support::{binary, command, output, raw_command, read_json, summary},
 };
 
 const FILE: &str = r#"
@@ -32,10 +33,10 @@ nodes = [10, 20]
 /// The contents of each `result.json`, keyed by run directory.
 fn results(dir: &Path) -> BTreeMap<String, Vec<u8>> {
     let summary = summary(&dir.join("out"));
-    let runs = summary["runs"].as_array().expect("a list");
+    let runs = &summary.runs;
     assert_eq!(runs.len(), 8);
-    let read = |run: &Value| {
-        let directory = run["directory"].as_str().expect("a name").to_owned();
+    let read = |run: &RunEntry| {
+        let directory = run.directory.clone();
         Some((directory.clone(), fs::read(dir.join("out").join(directory).join("result.json")).ok()?))
     };
     runs.iter().filter_map(read).collect()
@@ -49,30 +50,29 @@ fn each_row_has_its_own_results_and_repetitions_alternate() {
     let run = output(dir, "run many.toml --on sim --out out --json --quiet");
     assert_eq!(run.status.code(), Some(0), "{}", String::from_utf8_lossy(&run.stderr));
 
-    let summary: Value = serde_json::from_slice(&run.stdout).expect("the summary and nothing else");
-    let text_at = |run: &Value, key: &str| run[key].as_str().expect("a string").to_owned();
-    let runs = summary["runs"].as_array().expect("a list");
-    let rows: Vec<_> = runs.iter().map(|run| (&run["variant"], &run["point"]["cluster.nodes"])).collect();
+    let summary: Summary = serde_json::from_slice(&run.stdout).expect("the summary and nothing else");
+
+    let runs = &summary.runs;
+    let rows: Vec<_> =
+        runs.iter().map(|run| (run.variant.as_str(), run.point.value("cluster.nodes"))).collect();
     assert_eq!(rows[..4], rows[4..], "A B C D, A B C D");
-    assert_eq!(rows[1], (&"digest".into(), &10.into()));
-    let seeds: Vec<_> = runs.iter().map(|run| run["seed"].as_u64().expect("a number")).collect();
+    assert_eq!(rows[1], ("digest", "10".to_owned()));
+    let seeds: Vec<_> = runs.iter().map(|run| run.seed).collect();
     assert!(seeds[..4].iter().all(|seed| *seed == 1));
     assert!(seeds[4..].iter().all(|seed| *seed == seeds[4] && *seed != 1));
 
     for run in runs {
-        let path = dir.join("out").join(text_at(run, "directory"));
-        let result: Value =
-            serde_json::from_slice(&fs::read(path.join("result.json")).expect("the path exists"))
-                .expect("a result");
-        assert_eq!(result["seed"], run["seed"]);
-        assert_eq!(result["conditions"]["nodes"], run["point"]["cluster.nodes"]);
+        let path = dir.join("out").join(&run.directory);
+        let result: Run = read_json(&path.join("result.json"));
+        assert_eq!(result.seed, run.seed);
+        assert_eq!(result.conditions.nodes.to_string(), run.point.value("cluster.nodes"));
 
         let own = path.join("scenario.toml");
         let again = format!("run {} --on sim --json --quiet --out again --overwrite", own.display());
-        let again: Value = serde_json::from_slice(&output(dir, &again).stdout).expect("a result");
-        assert_eq!(again["runs"][0]["event_hash"], result["event_hash"], "the run repeats");
+        let again: Summary = serde_json::from_slice(&output(dir, &again).stdout).expect("a result");
+        assert_eq!(again.runs[0].event_hash(), result.event_hash(), "the run repeats");
     }
-    assert_eq!(summary["status"], "OK");
+    assert_eq!(summary.status, Status::Ok);
 
     check_the_summary_files(dir, runs);
 
@@ -84,32 +84,29 @@ fn each_row_has_its_own_results_and_repetitions_alternate() {
         "simultaneous runs give the same metrics"
     );
 
-    let noted = text_at(&runs[0], "directory");
-    let whole = text_at(&runs[3], "directory");
-    fs::write(dir.join("out").join(&noted).join("notes"), "mine").expect("writable");
+    let noted = &runs[0].directory;
+    let whole = &runs[3].directory;
+    fs::write(dir.join("out").join(noted).join("notes"), "mine").expect("writable");
     let single = output(dir, "run --preset idle --nodes 10 --seconds 2 --on sim --out out --overwrite");
     assert_eq!(single.status.code(), Some(0), "{}", String::from_utf8_lossy(&single.stderr));
     let there = |name: &str| dir.join("out").join(name).exists();
     assert!(there("delta-r1/result.json"), "other files remain");
     assert!(there(&format!("{noted}/notes")), "other files remain");
-    let left = ["histograms/rumor-nodes=10.hlog", &whole, &format!("{noted}/result.json")];
+    let left = ["histograms/rumor-nodes=10.hlog", whole, &format!("{noted}/result.json")];
     assert!(!left.into_iter().any(there), "nothing of the sweep is left");
 }
 
 /// The summary files match the results, and can be regenerated from `summary.json` alone.
-fn check_the_summary_files(dir: &Path, runs: &[Value]) {
+fn check_the_summary_files(dir: &Path, runs: &[RunEntry]) {
     const NAMES: [&str; 5] = ["summary.json", "runs.csv", "report.html", "summary.md", "summary.csv"];
     let out = dir.join("out");
     let read = || NAMES.map(|name| fs::read_to_string(out.join(name)).expect("the path exists"));
     let made = read();
     for (run, line) in runs.iter().zip(made[1].lines().skip(1)) {
-        let directory = run["directory"].as_str().expect("a string");
-        let result = fs::read(out.join(directory).join("result.json")).expect("the path exists");
-        let result: Value = serde_json::from_slice(&result).expect("a result");
-        let measured = &result["metrics"]["bandwidth-mean"];
-        assert_eq!(run["metrics"]["bandwidth-mean"], *measured);
-        let hash = run["event_hash"].as_str().expect("a hash");
-        assert!(line.contains(&format!(",{hash},{},", measured.as_f64().expect("a number"))), "{line}");
+        let result: Run = read_json(&out.join(&run.directory).join("result.json"));
+        let measured = result.number(metric::BANDWIDTH);
+        assert_eq!(run.number(metric::BANDWIDTH), measured);
+        assert!(line.contains(&format!(",{},{measured},", run.event_hash())), "{line}");
     }
 
     NAMES[1..].iter().for_each(|name| fs::remove_file(out.join(name)).expect("the path exists"));
@@ -121,7 +118,7 @@ fn check_the_summary_files(dir: &Path, runs: &[Value]) {
     assert_eq!(plot.status.code(), Some(0), "{}", String::from_utf8_lossy(&plot.stderr));
     assert!(fs::read_to_string(dir.join("p.svg")).expect("the path exists").starts_with("<svg "));
 
-    let deleted = runs[1]["directory"].as_str().expect("a string");
+    let deleted = &runs[1].directory;
     fs::remove_dir_all(out.join(deleted)).expect("the path exists");
     assert_eq!(output(dir, "report out").status.code(), Some(0));
     assert!(read() == made, "the summary keeps the metrics of a deleted run");
@@ -148,8 +145,8 @@ fn a_killed_matrix_keeps_finished_runs_and_resumes() {
     let finished = results(dir);
     assert!((2..8).contains(&finished.len()), "{}", finished.len());
     for result in finished.values() {
-        let result: Value = serde_json::from_slice(result).expect("the file is complete JSON");
-        assert_eq!(result["verdict"], "valid");
+        let result: Run = serde_json::from_slice(result).expect("the file is complete JSON");
+        assert_eq!(result.verdict.status, VerdictStatus::Valid);
     }
 
     let rejected = output(dir, "run many.toml --on sim --out out");

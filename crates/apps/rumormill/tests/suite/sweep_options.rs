@@ -2,9 +2,12 @@
 
 use std::{fs, path::Path};
 
-use serde_json::Value;
+use rumormill_results::{Status, metric};
 
-use crate::support::{assert_errors, command, items, normalized_stdout, number, output, summary};
+use crate::{
+    measured::Measured,
+    support::{assert_errors, command, normalized_stdout, output, summary},
+};
 
 /// The output of a short simulated sweep as one line. Its files are in `out`.
 fn sweep(dir: &Path, arguments: &str, code: i32) -> String {
@@ -20,9 +23,9 @@ fn column(dir: &Path, name: &str) -> Vec<f64> {
     rows.map(|row| row[at].parse().expect("a number")).collect()
 }
 
-/// The status of each row, or of each variant of a load test.
-fn statuses(rows: &Value) -> Vec<&str> {
-    rows.as_array().expect("a list").iter().map(|row| row["status"].as_str().expect("a status")).collect()
+/// The status of each row of the result in `out`.
+fn statuses(out: &Path) -> Vec<Status> {
+    summary(out).rows.iter().map(|row| row.status).collect()
 }
 
 /// Plots `out`, and checks that the chart is 16:9 and shows the title and conditions.
@@ -50,12 +53,12 @@ fn bandwidth_grows_as_theory_predicts() {
     sweep(dir.path(), "compare --preset idle -d 10s --protocol all-to-all,foca --nodes 80,20,40", 0);
 
     let summary = summary(&dir.path().join("out"));
-    let rows = summary["rows"].as_array().expect("a list");
+    let rows = &summary.rows;
     for (variant, expected) in [("all-to-all", 3.6..4.6), ("foca", 0.8..1.25)] {
-        let [small, large] = [20, 80].map(|nodes| {
+        let [small, large] = ["20", "80"].map(|nodes| {
             let row =
-                rows.iter().find(|row| row["variant"] == variant && row["point"]["cluster.nodes"] == nodes);
-            row.expect("a row")["metrics"]["bandwidth-mean"].as_f64().expect("a number")
+                rows.iter().find(|row| row.variant == variant && row.point.value("cluster.nodes") == nodes);
+            row.expect("a row").number(metric::BANDWIDTH)
         });
         assert!(expected.contains(&(large / small)), "{variant}: {small} and {large} B/s");
     }
@@ -97,7 +100,7 @@ fn a_threshold_must_pass_at_every_selected_point() {
         || fs::read_to_string(dir.join("j.xml")).expect("the file was written").matches("<failure").count();
 
     sweep(dir, &format!("{run} detection<=35s"), 1);
-    assert_eq!(statuses(&summary(&dir.join("out"))["rows"]), ["PASS", "PASS", "FAIL"].repeat(2));
+    assert_eq!(statuses(&dir.join("out")), [Status::Pass, Status::Pass, Status::Fail].repeat(2));
     assert_eq!(failures(), 2);
     assert!(plot(dir).contains("detection&lt;=35s"));
 
@@ -169,9 +172,8 @@ fn diff_checks_node_settings_but_only_reports_a_different_workload() {
 fn a_load_test_with_a_list_draws_a_curve() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     sweep(dir.path(), "load -n 5 -d 10s --set network.rate=250kbit,1mbit", 0);
-    let rates = Vec::from_iter(
-        items(&summary(&dir.path().join("out"))["load"]).iter().map(|test| number(&test["sustained"])),
-    );
+    let rates =
+        Vec::from_iter(summary(&dir.path().join("out")).load_tests().iter().map(|test| test.sustained));
     assert!((3.0..5.5).contains(&(rates[1] / rates[0])), "{rates:?}");
     assert!(plot(dir.path()).contains(">Sustained rate · writes per second<"));
 }
@@ -187,18 +189,19 @@ fn compare_load_and_a_resumed_sweep_check_every_row() {
         "compare --sync delta -n 10 -d 5s --set node.suspicion_mult=2,20 --threshold detection<15s",
         1,
     );
-    assert_eq!(statuses(&summary(&dir.join("out"))["rows"]), ["PASS", "FAIL"]);
+    assert_eq!(statuses(&dir.join("out")), [Status::Pass, Status::Fail]);
 
     let run = "run --on sim -n 10 --set node.sync=digest --set node.sync_interval=100ms,1s --out resumed";
     normalized_stdout(&mut command(dir, &format!("{run} --threshold convergence<10s")), 0);
     normalized_stdout(&mut command(dir, &format!("{run} --threshold convergence<1s --resume")), 1);
-    assert_eq!(statuses(&summary(&dir.join("resumed"))["rows"]), ["PASS", "FAIL"]);
+    assert_eq!(statuses(&dir.join("resumed")), [Status::Pass, Status::Fail]);
     assert!(normalized_stdout(&mut command(dir, "report resumed"), 0).contains("✗ convergence<1s"));
 
     // With one exchange in 5 s, no rate meets the default threshold of 1 s.
     let load = "load --on sim -n 4 -d 5s --max-rate 20 --sync delta --set node.sync_interval=50ms,5s";
     normalized_stdout(&mut command(dir, &format!("{load} --threshold convergence-p99<=1s --out load")), 1);
-    assert_eq!(statuses(&summary(&dir.join("load"))["load"]), ["PASS", "FAIL"]);
+    let tests: Vec<_> = summary(&dir.join("load")).load_tests().iter().map(|test| test.status).collect();
+    assert_eq!(tests, [Status::Pass, Status::Fail]);
 }
 
 #[test]

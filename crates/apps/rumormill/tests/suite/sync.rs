@@ -1,24 +1,24 @@
 //! Sync strategies behave the same in every command, and their settings either work or are reported.
 
 use rumormill_node::{Config, Peers, SyncStrategy};
-use serde_json::Value;
+use rumormill_results::{Run, Statistic, metric};
 
-use crate::support::{codes, command, micros, normalized_stdout, output, over_idle, results};
+use crate::{
+    common::{Json, Warnings},
+    measured::{Measured, Simulated},
+    support::{command, normalized_stdout, output, over_idle, results},
+};
 
 /// The variants of a simulated command with this scenario file, or `None` if the input is rejected.
-fn try_measure(scenario: &str, command: &str) -> Option<Vec<Value>> {
+fn try_measure(scenario: &str, command: &str) -> Option<Vec<Run>> {
     let dir = tempfile::tempdir().expect("a temporary directory");
     std::fs::write(dir.path().join("scenario.toml"), over_idle(scenario)).expect("the directory is writable");
     let output = output(dir.path(), &format!("{command} scenario.toml --on sim --quiet --out out"));
     (output.status.code() != Some(2)).then(|| results(&dir.path().join("out")))
 }
 
-fn measure(scenario: &str, command: &str) -> Vec<Value> {
+fn measure(scenario: &str, command: &str) -> Vec<Run> {
     try_measure(scenario, command).expect("valid input")
-}
-
-fn event_hash(variant: &Value) -> &str {
-    variant["event_hash"].as_str().expect("a simulation has an event hash")
 }
 
 #[test]
@@ -33,15 +33,15 @@ fn run_and_compare_simulate_the_same_events() {
         for (index, name) in names.iter().enumerate() {
             let row = &comparison[index];
             let run = &measure(&scenario, &format!("run --sync {name}"))[0];
-            assert_eq!([&row["labels"]["variant"], &run["labels"]["variant"]], [name; 2]);
-            assert_eq!(event_hash(row), event_hash(run), "{name} {warm_up}");
-            assert_eq!(row["details"]["warm_up_seconds"] == 1.0, !warm_up.is_empty(), "{name}");
+            assert_eq!([&row.labels.variant, &run.labels.variant], [name; 2]);
+            assert_eq!(row.event_hash(), run.event_hash(), "{name} {warm_up}");
+            assert_eq!(row.details.warm_up_seconds == 1.0, !warm_up.is_empty(), "{name}");
         }
     }
 }
 
-fn bandwidth(runs: &[Value]) -> f64 {
-    runs[0]["metrics"]["bandwidth-mean"].as_f64().expect("a number")
+fn bandwidth(runs: &[Run]) -> f64 {
+    runs[0].number(metric::BANDWIDTH)
 }
 
 #[test]
@@ -78,9 +78,7 @@ fn syncs_that_the_measurement_misses_are_reported() {
     for (setting, code) in
         [("sync_interval=10ms", "sync-behind"), ("full_sync_interval=1m", "unsteady-traffic")]
     {
-        assert!(
-            codes(&measure(scenario, &format!("run --sync iblt --set node.{setting}"))[0]).contains(&code)
-        );
+        assert!(measure(scenario, &format!("run --sync iblt --set node.{setting}"))[0].warns(code));
     }
 }
 
@@ -91,7 +89,7 @@ fn a_joining_node_does_not_compare_the_state_that_it_is_fetching() {
         phases.measure = '20s'
         fault = [{ at = '1s', kind = 'join_storm', nodes = 1 }]";
     let runs = measure(scenario, "run --sync digest,merkle,iblt");
-    let [digest, merkle, iblt] = [0, 1, 2].map(|row| micros(&runs[row]["metrics"]["catch-up-p50"]));
+    let [digest, merkle, iblt] = [0, 1, 2].map(|row| runs[row].micros(metric::CATCH_UP));
     assert!(merkle.max(iblt) < digest * 12 / 10, "{digest}, {merkle}, {iblt}");
 }
 
@@ -101,7 +99,7 @@ fn hashes_converge_as_fast_as_digests() {
     let scenario = "cluster = { nodes = 40, keys_per_node = 8 }\nworkload.writes_per_second = 10\nphases.measure = '10s'";
     for peers in ["sticky", "uniform"] {
         let runs = measure(scenario, &format!("run --sync digest,merkle,iblt --set node.peers={peers}"));
-        let [digest, merkle, iblt] = [0, 1, 2].map(|row| micros(&runs[row]["metrics"]["convergence-p50"]));
+        let [digest, merkle, iblt] = [0, 1, 2].map(|row| runs[row].micros(metric::CONVERGENCE));
         assert!(merkle.max(iblt) < digest * 11 / 10, "{peers}: {digest}, {merkle}, {iblt}");
     }
 }
@@ -110,7 +108,7 @@ fn hashes_converge_as_fast_as_digests() {
 fn pushing_to_all_other_nodes_takes_one_round() {
     let scenario = "cluster.nodes = 4\nworkload.writes_per_second = 20\nnode.fanout = 3";
     let result = measure(scenario, "run --sync delta-push");
-    assert!(micros(&result[0]["metrics"]["convergence-max"]) < 1_020_000);
+    assert!(result[0].micros(metric::CONVERGENCE.at(Statistic::Max)) < 1_020_000);
 }
 
 #[test]
@@ -120,7 +118,7 @@ fn a_strategy_is_behind_exactly_when_its_link_cannot_carry_it() {
     let scenario = "cluster = { nodes = 10, keys_per_node = 20, value_bytes = 1000 }\nworkload.writes_per_second = 2\nphases.measure = '8s'";
     for (rate, is_full_behind) in [("200kbit", true), ("2mbit", true), ("50mbit", false)] {
         let result = measure(scenario, &format!("compare --sync full,delta --set network.rate={rate}"));
-        let behind = [0, 1].map(|row| codes(&result[row]).contains(&"sync-behind"));
+        let behind = [0, 1].map(|row| result[row].warns("sync-behind"));
         assert_eq!(behind, [is_full_behind, false], "{rate}");
     }
 }
@@ -133,7 +131,7 @@ fn rounds_with_unreachable_peers_do_not_count_as_skipped() {
             phases.measure = '12s'
             fault = [{{ at = '1s', nodes = '40%', {fault} }}]"
         );
-        assert!(!codes(&measure(&scenario, "run --sync full")[0]).contains(&"sync-behind"), "{fault}");
+        assert!(!measure(&scenario, "run --sync full")[0].warns("sync-behind"), "{fault}");
     }
 }
 
@@ -178,8 +176,8 @@ fn every_sync_setting_changes_the_events_or_is_reported_or_rejected() {
             assert_eq!(changed.is_none(), change.starts_with("peers") && !has_choice, "{case}");
             let Some(changed) = changed else { continue };
 
-            let has_effect = event_hash(&changed[0]) != event_hash(&unchanged[0]);
-            let is_reported = codes(&changed[0]).contains(&"settings-without-effect");
+            let has_effect = changed[0].event_hash() != unchanged[0].event_hash();
+            let is_reported = changed[0].warns("settings-without-effect");
             assert_ne!(has_effect, is_reported, "{case} with {peers} peers");
         }
     }
@@ -192,7 +190,7 @@ fn a_comparison_reports_only_settings_that_affect_no_row() {
             &format!("cluster.nodes = 5\nphases.measure = '2s'\n{setting}"),
             &format!("compare {rows}"),
         );
-        result.iter().any(|variant| codes(variant).contains(&"settings-without-effect"))
+        result.iter().any(|variant| variant.warns("settings-without-effect"))
     };
 
     for setting in ["node.fanout = 2", "group = [{ nodes = 2, node.fanout = 2 }]"] {
@@ -232,7 +230,7 @@ fn diff_compares_the_strategy_and_warm_up_that_were_used() {
         );
     }
 
-    let same: Value = serde_json::from_str(&run("diff auto same --json", 0)).expect("JSON");
+    let same = Json::parse(run("diff auto same --json", 0));
     for key in ["reasons", "different_settings", "different_defaults"] {
         assert_eq!(same[key], serde_json::json!([]), "{key}");
     }

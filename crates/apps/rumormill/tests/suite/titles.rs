@@ -3,7 +3,7 @@
 use std::{fs, path::Path};
 
 use rumormill_report::{Answer, export::markdown};
-use rumormill_results::Summary;
+
 use rumormill_scenario::presets;
 
 use crate::{
@@ -89,7 +89,7 @@ fn titles_match_the_snapshot() {
     let mut saved = directories_with(&["summary.json"]);
     saved.sort();
     for directory in saved {
-        let summary: Summary = serde_json::from_value(summary(&directory)).expect("a summary");
+        let summary = summary(&directory);
         let name = directory.strip_prefix(repository).expect("a saved result").display();
         titles.push((Answer::new(&summary).title(), format!("report {name}")));
     }

@@ -2,9 +2,15 @@
 
 use std::fs;
 
-use crate::support::{
-    REPOSITORY, assert_snapshot, codes, command, error_message, measure, normalized_stdout, number, output,
-    result, summary, with_trace,
+use rumormill_results::metric;
+
+use crate::{
+    common::Warnings,
+    measured::{Measured, Simulated},
+    support::{
+        REPOSITORY, assert_snapshot, command, error_message, measure, normalized_stdout, output, result,
+        run_directory, summary, with_trace,
+    },
 };
 
 #[test]
@@ -24,9 +30,9 @@ fn inserts_grow_the_state_and_supersede_nothing() {
         ("--from 10s --duration 5s", 100.0, 6_250.0),
         ("--nodes 8", 400.0, 2_500.0),
     ] {
-        let metrics = &run(options)["metrics"];
-        assert_eq!([number(&metrics["writes"]), number(&metrics["superseded"])], [writes, 0.0], "{options}");
-        assert!((number(&metrics["state"]) / state_bytes - 1.0).abs() < 0.02, "{options}: {metrics}");
+        let run = run(options);
+        assert_eq!([run.number(metric::WRITES), run.number(metric::SUPERSEDED)], [writes, 0.0], "{options}");
+        assert!((run.number(metric::STATE) / state_bytes - 1.0).abs() < 0.02, "{options}: {:?}", run.metrics);
     }
 }
 
@@ -35,11 +41,9 @@ fn membership_events_alone_keep_the_writes_of_the_scenario() {
     let dir = with_trace("1,a,crash;2,b,leave;3,c,join;4,b,join;5,c,crash;6,c,join");
     let run = &measure(dir.path(), "run --on sim --trace trace --nodes 10 --rate 4 --duration 10s")[0];
 
-    assert_eq!(number(&run["metrics"]["offered"]), 4.0);
-    assert_eq!(
-        run["conditions"]["faults"],
-        serde_json::json!({"crash": 1, "restart": 1, "leave": 1, "join": 2})
-    );
+    assert_eq!(run.number(metric::OFFERED), 4.0);
+    let faults: Vec<_> = run.conditions.faults.iter().map(|(kind, count)| (kind.as_str(), *count)).collect();
+    assert_eq!(faults, [("crash", 1), ("join", 2), ("leave", 1), ("restart", 1)]);
 }
 
 #[test]
@@ -51,8 +55,9 @@ fn a_result_reveals_nothing_of_its_trace_and_needs_it_to_run_again() {
     };
 
     let first = run("--on sim", "first");
-    assert!(!first.to_string().contains("secret"));
-    assert_eq!(run("first/scenario.toml", "again")["event_hash"], first["event_hash"]);
+    let file = run_directory(&dir.path().join("first")).join("result.json");
+    assert!(!fs::read_to_string(file).expect("it is saved").contains("secret"));
+    assert_eq!(run("first/scenario.toml", "again").event_hash(), first.event_hash());
     assert!(error_message(&output(dir.path(), "run first/scenario.toml")).contains("--trace"));
 
     fs::copy(format!("{REPOSITORY}/examples/trace.jsonl"), dir.path().join("trace")).expect("writable");
@@ -64,8 +69,8 @@ fn agents_start_with_the_initial_state() {
     let dir = with_trace(",a,,x,,1000;,b,,y,0123456789");
     output(dir.path(), "run --processes 2 --trace trace --duration 1s -q -o out");
 
-    let metrics = &result(&dir.path().join("out"))["metrics"];
-    assert_eq!([number(&metrics["state"]), number(&metrics["lost-keys"])], [505.0, 0.0]);
+    let run = result(&dir.path().join("out"));
+    assert_eq!([run.number(metric::STATE), run.number(metric::LOST_KEYS)], [505.0, 0.0]);
 }
 
 #[test]
@@ -99,7 +104,8 @@ fn settings_that_contradict_a_trace_are_rejected() {
 fn the_conditions_give_the_fraction_that_really_changed() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let runs = measure(dir.path(), "run --on sim --nodes 5 --duration 3s --value-size 200B --change 5%,95%");
-    let [small, large] = [0, 1].map(|run| number(&runs[run]["conditions"]["workload"]["changed_fraction"]));
+    let [small, large] =
+        [0, 1].map(|run| runs[run].conditions.workload.changed_fraction.expect("a fraction"));
 
     assert_eq!(small, 0.05);
     assert!((0.4..0.8).contains(&large), "field names and punctuation stay: {large}");
@@ -111,9 +117,9 @@ fn a_crash_after_a_rolling_restart_is_still_judged() {
     let dir = with_trace(&(String::from_iter(restarts) + "20,3,crash"));
     let runs = measure(dir.path(), "run --on sim --trace trace --set node.suspicion_mult=4,100");
 
-    assert!((5.0..20.0).contains(&number(&runs[0]["metrics"]["detection-p50"])));
-    assert!(!codes(&runs[0]).contains(&"not-converged"));
-    assert_eq!([0, 1].map(|run| number(&runs[run]["metrics"]["undetected"])), [0.0, 1.0]);
+    assert!((5.0..20.0).contains(&runs[0].number(metric::DETECTION)));
+    assert!(!runs[0].warns("not-converged"));
+    assert_eq!([0, 1].map(|run| runs[run].number(metric::UNDETECTED)), [0.0, 1.0]);
 }
 
 #[test]
@@ -124,8 +130,8 @@ fn a_crash_is_detected_by_nodes_that_restart_later() {
         measure(dir.path(), &format!("run --on sim --trace trace --rate 0 --duration {duration}")).remove(0)
     });
 
-    assert_eq!(before["conditions"]["nodes"], 6, "five nodes are only named after the cut");
-    assert_eq!(number(&after["metrics"]["detection-p50"]), number(&before["metrics"]["detection-p50"]));
+    assert_eq!(before.conditions.nodes, 6, "five nodes are only named after the cut");
+    assert_eq!(after.number(metric::DETECTION), before.number(metric::DETECTION));
 }
 
 #[test]
@@ -135,7 +141,7 @@ fn a_late_burst_gives_a_lower_bound_until_the_suggested_duration_covers_it() {
     let run = |options: &str, code| {
         let line = "compare --on sim --repetitions 3 --sync full,delta --trace trace --threshold bandwidth<1MB/s --overwrite -o out";
         let text = normalized_stdout(&mut command(dir.path(), &format!("{line} {options}")), code);
-        (text, summary(&dir.path().join("out"))["rows"][0]["relative"].as_f64())
+        (text, summary(&dir.path().join("out")).rows[0].relative)
     };
 
     let (text, ratio) = run("", 1);
@@ -152,7 +158,7 @@ fn the_first_write_of_a_warm_cluster_finds_a_tree() {
     let dir = with_trace("0,a,,k,,50000");
     for backend in ["sim", "local"] {
         let line = format!("run --on {backend} -n 30 -d 5s --sync delta-tree --values random --trace trace");
-        let sent = 5.0 * number(&measure(dir.path(), &line)[0]["metrics"]["bandwidth-cluster"]);
+        let sent = 5.0 * measure(dir.path(), &line)[0].number(metric::BANDWIDTH_CLUSTER);
         assert!((1.0..1.3).contains(&(sent / (29.0 * 50_000.0))), "{backend}: {sent} B");
     }
 }
@@ -171,7 +177,7 @@ fn skipping_the_start_of_a_trace_costs_the_same_as_replaying_it() {
     let dir = with_trace(&String::from_iter(rows));
     let [skipped, replayed] = ["--from 90s", "--set phases.warm_up=90s"].map(|option| {
         let run = &measure(dir.path(), &format!("run --on sim --sync full --trace trace {option}"))[0];
-        number(&run["metrics"]["bandwidth-mean"])
+        run.number(metric::BANDWIDTH)
     });
     assert!((skipped / replayed - 1.0).abs() < 0.05, "{skipped} B/s instead of {replayed} B/s");
 }

@@ -2,12 +2,16 @@
 
 use std::fs;
 
-use serde_json::Value;
+use rumormill_results::{Metric, Statistic, Summary, metric};
 
-use crate::support::{codes, command, normalized_stdout, summary};
+use crate::{
+    common::Warnings,
+    measured::Measured,
+    support::{command, normalized_stdout, summary},
+};
 
 /// Runs a command on a simulated scenario, and returns its summary.
-fn measure(arguments: &str, scenario: &str) -> Value {
+fn measure(arguments: &str, scenario: &str) -> Summary {
     let dir = tempfile::tempdir().expect("a temporary directory");
     fs::write(dir.path().join("case.toml"), scenario).expect("writable");
     let fidelity = if scenario.contains("fidelity") { "" } else { "--fidelity message" };
@@ -16,16 +20,16 @@ fn measure(arguments: &str, scenario: &str) -> Value {
     summary(&dir.path().join("out"))
 }
 
-fn metric(sync: &str, scenario: &str, name: &str) -> f64 {
+fn measure_metric(sync: &str, scenario: &str, metric: Metric) -> f64 {
     let summary = measure(&format!("run --sync {sync} --repetitions 3"), scenario);
-    summary["rows"][0]["metrics"][name].as_f64().expect("a metric")
+    summary.rows[0].number(metric)
 }
 
 /// Lazy repair would take at least a gossip interval, which is 200 ms.
 #[test]
 fn joins_and_leaves_do_not_interrupt_the_tree() {
     let churn = "cluster.nodes = 50\nworkload = { joins_per_second = 1, leaves_per_second = 1 }";
-    let seconds = metric("delta-tree", churn, "convergence-p90");
+    let seconds = measure_metric("delta-tree", churn, metric::CONVERGENCE.at(Statistic::P90));
     assert!(seconds < 0.1, "{seconds}");
 }
 
@@ -34,7 +38,7 @@ fn joins_and_leaves_do_not_interrupt_the_tree() {
 fn the_tree_bypasses_a_crashed_node_within_a_protocol_period() {
     let restarts = "workload.measured_nodes = 'healthy'\nnetwork.latency = '10ms'\nphases.measure = '60s'
         fault = [{ at = '0s', kind = 'restart', nodes = 20, over = '60s', for = '10s' }]";
-    let seconds = metric("delta-tree", restarts, "convergence-p99");
+    let seconds = measure_metric("delta-tree", restarts, metric::CONVERGENCE_P99);
     assert!(seconds < 1.0, "{seconds}");
 }
 
@@ -44,7 +48,8 @@ fn the_tree_bypasses_a_crashed_node_within_a_protocol_period() {
 fn stragglers_delay_the_tree_less_than_periodic_rounds_would() {
     let stragglers = "workload = { values = 'random', write_bytes = 1000 }\nphases.measure = '60s'
         network = { latency = '10ms', rate = '100mbit' }\ngroup = [{ nodes = 10, uplink_rate = '150kbit' }]";
-    let [tree, rounds] = ["delta-tree", "delta"].map(|sync| metric(sync, stragglers, "convergence-p99"));
+    let [tree, rounds] =
+        ["delta-tree", "delta"].map(|sync| measure_metric(sync, stragglers, metric::CONVERGENCE_P99));
     assert!(tree < rounds, "{tree} and {rounds}");
 }
 
@@ -53,7 +58,7 @@ fn the_tree_is_not_rebuilt_during_a_burst() {
     let writes = (0..280).map(|write| format!("{{ at = '{}s', node = {} }},", write / 70 * 40, write % 35));
     let bursts =
         format!("cluster.nodes = 35\nphases.measure = '130s'\nwrite = [{}]", String::from_iter(writes));
-    let duplicates = metric("delta-tree", &bursts, "duplicates");
+    let duplicates = measure_metric("delta-tree", &bursts, metric::DUPLICATES);
     assert!(duplicates < 0.05, "{duplicates}");
 }
 
@@ -65,13 +70,10 @@ fn an_idle_cluster_starts_on_slow_links() {
             "fidelity = '{fidelity}'\ncluster.nodes = 20\nnetwork.rate = '48kbit'\nworkload.writes_per_second = 0
             phases = {{ measure = '2m', crash_round = false }}"
         );
-        let metrics = &measure("run --repetitions 3", &slow)["rows"][0]["metrics"];
-        assert_eq!(metrics["false-positives"], 0.0, "{fidelity}");
-        assert!(
-            metrics["bandwidth-mean"].as_f64() < Some(400.0),
-            "{fidelity}: {}",
-            metrics["bandwidth-mean"]
-        );
+        let row = &measure("run --repetitions 3", &slow).rows[0];
+        assert_eq!(row.count(metric::FALSE_POSITIVES), 0, "{fidelity}");
+        let bandwidth = row.number(metric::BANDWIDTH);
+        assert!(bandwidth < 400.0, "{fidelity}: {bandwidth}");
     }
 }
 
@@ -83,7 +85,7 @@ fn a_forming_cluster_does_not_wait_as_long_as_a_settled_one() {
             "cluster = {{ nodes = {nodes}, boot = 'join', seeds = 1, keys_per_node = 1 }}
             workload.writes_per_second = 0\nphases = {{ measure = '1s', crash_round = false }}"
         );
-        let seconds = metric("delta", &scenario, "boot");
+        let seconds = measure_metric("delta", &scenario, metric::BOOT);
         assert!(seconds < 3.0, "{nodes} nodes: {seconds}");
     }
 }
@@ -101,7 +103,7 @@ fn a_ratio_is_withheld_if_most_of_the_state_is_dead() {
         [(register(10), true), (register(1), false), (crash(6), true), (crash(4), false)]
     {
         let summary = measure("compare --nodes 10 --sync full,delta --repetitions 1", &scenario);
-        assert_eq!(codes(&summary).contains(&"dead-data"), is_dead, "{scenario}");
-        assert_eq!(summary["headline"].is_object(), !is_dead, "{scenario}");
+        assert_eq!(summary.warns("dead-data"), is_dead, "{scenario}");
+        assert_eq!(summary.headline.is_some(), !is_dead, "{scenario}");
     }
 }

@@ -3,9 +3,13 @@
 use std::{fs, path::Path};
 
 use rand::RngExt;
-use serde_json::Value;
+use rumormill_results::{Run, metric};
 
-use crate::support::{self, codes, measure, number, output, run, run_directory};
+use crate::{
+    common::Warnings,
+    measured::{Measured, Simulated},
+    support::{self, measure, output, run, run_directory},
+};
 
 /// Writes `count` distinct lines to a file and returns its contents.
 fn write_lines(dir: &Path, name: &str, count: u64) -> String {
@@ -17,7 +21,7 @@ fn write_lines(dir: &Path, name: &str, count: u64) -> String {
     text
 }
 
-fn result(dir: &Path, arguments: &str) -> Value {
+fn result(dir: &Path, arguments: &str) -> Run {
     let printed = output(dir, &format!("{arguments} --quiet --overwrite --out out"));
     // Also accept exit code 3, which a run returns if the test machine is overloaded.
     assert!(matches!(printed.status.code(), Some(0 | 3)), "{printed:?}");
@@ -28,8 +32,8 @@ fn rejection(dir: &Path, arguments: &str) -> String {
     support::error_message(&output(dir, arguments))
 }
 
-fn bandwidth(variant: &Value) -> f64 {
-    number(&variant["metrics"]["bandwidth-mean"])
+fn bandwidth(variant: &Run) -> f64 {
+    variant.number(metric::BANDWIDTH)
 }
 
 #[test]
@@ -41,9 +45,9 @@ fn values_file_is_not_saved_and_is_required_for_reruns() {
 
     let first =
         result(dir, "run --on sim --nodes 20 --values private.txt --state-size 2kB --rate 30/min/node");
-    let workload = &first["conditions"]["workload"];
-    assert!((number(&workload["state_bytes_per_node"]) / 2_000.0 - 1.0).abs() < 0.05, "{workload}");
-    assert_eq!(codes(&first), [""; 0]);
+    let workload = &first.conditions.workload;
+    assert!((workload.state_bytes_per_node.expect("a state") / 2_000.0 - 1.0).abs() < 0.05, "{workload:?}");
+    assert_eq!(first.codes(), [""; 0]);
 
     let out = dir.join("out");
     for entry in [run_directory(&out), out].iter().flat_map(|path| fs::read_dir(path).expect("a result")) {
@@ -62,7 +66,8 @@ fn values_file_is_not_saved_and_is_required_for_reruns() {
     "#]].assert_eq(&rejection(dir, "run saved.toml --values other.txt"));
 
     let again = result(dir, "run saved.toml --values private.txt");
-    assert_eq!(again["details"]["packet_hash"], first["details"]["packet_hash"]);
+    assert_eq!(again.event_hash(), first.event_hash());
+    assert_eq!(again.count(metric::BANDWIDTH_TOTAL), first.count(metric::BANDWIDTH_TOTAL));
 }
 
 #[test]
@@ -87,9 +92,11 @@ fn the_summary_describes_the_values_of_a_directory() {
     result(dir, "run --on sim --preset idle --nodes 10 --values directory");
 
     let summary = support::summary(&dir.join("out"));
-    let file = &summary["rows"][0]["conditions"]["workload"]["value_file"];
-    assert_eq!((number(&file["count"]), number(&file["mean_bytes"])), (30.0, 200.0));
-    assert!(number(&file["compression_ratio"]) > 10.0, "{file}");
+    let conditions = summary.rows[0].conditions.as_ref().expect("conditions");
+    let file = conditions.workload.value_file.expect("a file of values");
+    assert_eq!(file.count, 30);
+    assert_eq!(file.mean_bytes, 200.0);
+    assert!(file.compression_ratio > 10.0, "{file:?}");
 }
 
 #[test]
@@ -109,8 +116,8 @@ fn a_small_sample_gets_a_warning_only_if_it_changes_the_bandwidth() {
     for count in [3, 50, 400] {
         for (run, reference) in results(count).iter().zip(&reference) {
             let error = 1.0 - bandwidth(run) / bandwidth(reference);
-            let is_right = if codes(run).contains(&"repeated-values") { error > 0.05 } else { error < 0.15 };
-            assert!(is_right, "{} with {count} values is off by {error}", run["labels"]["variant"]);
+            let is_right = if run.warns("repeated-values") { error > 0.05 } else { error < 0.15 };
+            assert!(is_right, "{} with {count} values is off by {error}", run.labels.variant);
         }
     }
 }
@@ -126,7 +133,7 @@ fn agents_boot_with_the_values_of_the_file() {
         let arguments = format!(
             "run --preset idle --nodes 6 --duration 1s --set phases.warm_up=0s --values values {backend}"
         );
-        number(&result(dir.path(), &arguments)["metrics"]["state"])
+        result(dir.path(), &arguments).number(metric::STATE)
     };
     assert_eq!(state("--processes 2"), state("--on sim"));
 }
@@ -137,11 +144,11 @@ fn a_shrinking_state_causes_a_drift_warning() {
     let scenario = "node.sync = 'full'\ncluster = { nodes = 30, keys_per_node = 1, value_bytes = '1kB' }\n\
                     workload.writes_per_second = 2";
     let steady = run(dir.path(), scenario, &[]);
-    assert_eq!((number(&steady["metrics"]["state"]), codes(&steady)), (1_000.0, vec![]));
+    assert_eq!((steady.number(metric::STATE), steady.codes()), (1_000.0, vec![]));
 
     let shrinking = run(dir.path(), scenario, &["--set", "workload.write_bytes=128"]);
-    assert!(number(&shrinking["metrics"]["state"]) < 600.0);
-    assert_eq!(codes(&shrinking), ["drift"]);
+    assert!(shrinking.number(metric::STATE) < 600.0);
+    assert_eq!(shrinking.codes(), ["drift"]);
 }
 
 #[test]
@@ -156,11 +163,7 @@ fn simulated_messages_have_the_bytes_of_quic_packets_with_json() {
         measure(dir.path(), &arguments)
     };
     for (message, quic) in results("message").iter().zip(&results("quic")) {
-        assert!(
-            (bandwidth(message) / bandwidth(quic) - 1.0).abs() < 0.05,
-            "{}",
-            message["labels"]["variant"]
-        );
+        assert!((bandwidth(message) / bandwidth(quic) - 1.0).abs() < 0.05, "{}", message.labels.variant);
     }
 }
 
@@ -173,12 +176,12 @@ fn a_named_workload_suits_protocols_without_a_state_and_keeps_other_options() {
          --duration 10s",
     );
 
-    let [foca, own] = [0, 1].map(|index| &both[index]["conditions"]["workload"]);
-    assert!(foca["state_bytes_per_node"].is_null(), "{foca}");
+    let [foca, own] = [0, 1].map(|index| &both[index].conditions.workload);
+    assert!(foca.state_bytes_per_node.is_none(), "{foca:?}");
     assert_eq!(
         [
-            number(&own["state_bytes_per_node"]),
-            number(&both[1]["metrics"]["offered"]) / number(&both[1]["conditions"]["nodes"])
+            own.state_bytes_per_node.expect("a state"),
+            both[1].number(metric::OFFERED) / both[1].conditions.nodes as f64
         ],
         [544.0, 0.4]
     );
@@ -188,8 +191,8 @@ fn a_named_workload_suits_protocols_without_a_state_and_keeps_other_options() {
 fn default_run_ends_with_a_crash_round() {
     let dir = tempfile::tempdir().expect("a directory");
     let variant = &measure(dir.path(), "run --on sim --nodes 10 --rate 17")[0];
-    assert!(variant["details"]["faults"][0].is_null(), "{}", variant["details"]["faults"]);
-    assert_eq!(variant["metrics"]["failures"], 1.0);
+    assert!(variant.details.faults.is_empty(), "{:?}", variant.details.faults);
+    assert_eq!(variant.number(metric::FAILURES), 1.0);
 }
 
 #[test]
@@ -199,6 +202,6 @@ fn nodes_that_restart_or_join_catch_up_if_only_the_writers_own_keys() {
                     fault = [{ at = '1s', kind = 'restart', for = '5s', nodes = 2 }, \
                     { at = '9s', kind = 'join_storm', nodes = 2 }]";
     let variant = run(dir.path(), scenario, &[]);
-    assert_eq!(codes(&variant), [""; 0]);
-    assert!(number(&variant["metrics"]["state"]) < 64_000.0 / 10.0);
+    assert_eq!(variant.codes(), [""; 0]);
+    assert!(variant.number(metric::STATE) < 64_000.0 / 10.0);
 }

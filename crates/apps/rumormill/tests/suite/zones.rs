@@ -2,20 +2,17 @@
 
 use std::fs;
 
-use serde_json::Value;
+use rumormill_results::{Run, Statistic, metric};
 
 use crate::{
+    measured::{Measured, Simulated},
     process::clean_command,
-    support::{binary, count, micros, result, run},
+    support::{binary, result, run},
 };
 
 /// Half of the mean round trips that IBM Cloud measured between Dallas, Washington and Frankfurt, in
 /// microseconds.
 const LATENCIES_US: [(&str, &str, u64); 3] = [("a", "b", 16_000), ("b", "c", 49_000), ("a", "c", 61_500)];
-
-fn all(value: &Value) -> impl Iterator<Item = u64> {
-    value.as_object().into_iter().flat_map(|row| row.values()).map(count)
-}
 
 #[test]
 fn zone_latencies_apply_and_all_traffic_is_attributed_to_zone_pairs() {
@@ -35,19 +32,19 @@ writes_per_second = 20.0
         for (one, other, latency_us) in LATENCIES_US {
             for (from, to) in [(one, other), (other, one)] {
                 // Every write comes straight from its writer.
-                let median_us = micros(&variant["details"]["zones"][to]["delivery_seconds"][from]);
+                let median_us = (variant.details.zones[to].delivery_seconds[from] * 1e6).round() as u64;
                 assert!(median_us.abs_diff(latency_us) * 100 <= latency_us, "{from} to {to}: {median_us} µs");
             }
         }
 
-        let rows = variant["details"]["zones"].as_object().expect("a matrix");
-        let sum: u64 = rows.values().flat_map(|zone| all(&zone["sent_bytes"])).sum();
-        assert_eq!(sum, count(&variant["metrics"]["bandwidth-total"]));
-        let inside: u64 = rows.iter().map(|(zone, row)| count(&row["sent_bytes"][zone])).sum();
+        let rows = &variant.details.zones;
+        let sum: u64 = rows.values().flat_map(|zone| zone.sent_bytes.values()).sum();
+        assert_eq!(sum, variant.count(metric::BANDWIDTH_TOTAL));
+        let inside: u64 = rows.iter().map(|(zone, row)| row.sent_bytes[zone]).sum();
         let across = sum - inside;
 
-        let seconds = variant["conditions"]["measured_seconds"].as_f64().expect("a number");
-        let rate = variant["metrics"]["bandwidth-cross-zone"].as_f64().expect("a rate");
+        let seconds = variant.conditions.measured_seconds;
+        let rate = variant.number(metric::BANDWIDTH_CROSS_ZONE);
         assert_eq!((rate * seconds).round() as u64, across);
     }
 }
@@ -71,7 +68,7 @@ phases.measure = "10s"
     write("latencies.csv", "ms round trip,us,eu\nus,1,80\neu,80,1\n");
     fs::write(dir.path().join("there/scenario.toml"), SCENARIO).expect("writable");
 
-    let run = |scenario: &str, out: &str| -> Value {
+    let run = |scenario: &str, out: &str| -> Run {
         let mut command = clean_command(binary());
         command.current_dir(dir.path()).args([
             "run",
@@ -90,12 +87,12 @@ phases.measure = "10s"
     let first = run("there/scenario.toml", "first");
     fs::remove_dir_all(tables).expect("the path exists");
     let again = run("first/scenario.toml", "again");
-    assert_eq!(first["event_hash"], again["event_hash"]);
+    assert_eq!(first.event_hash(), again.event_hash());
 
-    let zone = &first["details"]["zones"]["eu"];
-    assert!(micros(&zone["delivery_seconds"]["us"]) >= 40_000, "half of the round trip: {zone}");
+    let zone = &first.details.zones["eu"];
+    assert!(zone.delivery_seconds["us"] >= 0.04, "half of the round trip: {zone:?}");
     // All nodes of the other region have a write after the one-way latency at the earliest.
-    let whole_us = micros(&zone["metrics"]["convergence-max"]);
+    let whole_us = zone.micros(metric::CONVERGENCE.at(Statistic::Max));
     assert!(whole_us >= 40_000, "{whole_us} µs");
 }
 
@@ -117,15 +114,15 @@ between = ["zone:a", "zone:b"]
 
     let dir = tempfile::tempdir().expect("a temporary directory");
     for options in [&[][..], &["--sync", "rumor"]] {
-        let detection = run(dir.path(), SCENARIO, options)["metrics"].take();
-        assert_eq!(count(&detection["false-positives"]), 0, "{options:?}: {detection}");
+        let variant = run(dir.path(), SCENARIO, options);
+        assert_eq!(variant.count(metric::FALSE_POSITIVES), 0, "{options:?}: {variant:?}");
     }
 
     // If zone c is cut off, zones a and b declare its nodes dead, and zone c declares their nodes dead.
     let cut_off = SCENARIO.replace("between = [\"zone:a\", \"zone:b\"]", "nodes = \"zone:c\"");
-    let by_zone = run(dir.path(), &cut_off, &[])["details"]["zones"].take();
+    let by_zone = run(dir.path(), &cut_off, &[]).details.zones;
     for (observer, members) in [("a", ["c"].as_slice()), ("b", &["c"]), ("c", &["a", "b"])] {
-        let dead = by_zone[observer]["false_positives"].as_object().expect("false positives by zone");
+        let dead = &by_zone[observer].false_positives;
         assert!(dead.keys().eq(members), "{observer} declared dead: {dead:?}");
     }
 }
