@@ -148,15 +148,20 @@ impl Diff {
             _ if row.old == row.new => Finding::Same,
             _ if is_tolerated_cost => Finding::Small,
             None => Finding::TooFewRuns,
+            // The smaller side is only a lower bound, so not even the direction of the change is known.
             Some(_) if samples.is_order_unknown => Finding::NotEvaluated,
+            // Counts vary so much that a t-test could miss a failure that occurs in every run of one side.
             Some(_) if samples.fails_on_one_side_only => row.direction(),
             Some(test) => {
+                // Every tested row takes part in the correction, even if its change is small. Selecting rows by
+                // their outcome would understate the number of tests.
                 row.test = Some(test);
                 if has_shifted {
                     row.direction()
                 } else if change <= self.min_effect {
                     Finding::Small
                 } else {
+                    // `evaluate` replaces this if the corrected p-value is low enough.
                     Finding::NotSignificant
                 }
             }

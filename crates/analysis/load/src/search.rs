@@ -235,6 +235,7 @@ impl RateSearch {
     /// passes.
     fn narrow(&self, failed: f64) -> Option<(f64, StepLength)> {
         let is_short = |tried: &FinishedStep| tried.step.length == StepLength::Short;
+        // A short step near saturation may have ended before the overload showed, so it's no lower bound.
         let passed = self.highest_passed(|tried| {
             !(is_short(tried)
                 && tried.peak_utilization.is_some_and(|fraction| fraction >= MARGINAL_UTILIZATION))
@@ -242,11 +243,14 @@ impl RateSearch {
         let closer = passed
             .map_or_else(|| self.below(failed, 1.0 / MAX_RAMP_FACTOR), |passed| between(passed, failed));
 
+        // Once the bracket is narrow, check both ends before spending long steps on it. The lower end must pass
+        // more than a short step, and the upper one must not be a fluke.
         let unproven = passed.filter(|passed| self.at(*passed).all(is_short));
 
         match closer.or(unproven) {
             Some(rate) => Some((rate, StepLength::Medium)),
             None if !self.is_failure_confirmed(failed) => Some((failed, StepLength::Medium)),
+            // In virtual time, `candidate` applies the margin later, once every seed has passed.
             None if self.is_simulated => Some((passed?, StepLength::Long)),
             None => Some((rounded(passed? * self.margin), StepLength::Long)),
         }
@@ -277,17 +281,20 @@ impl RateSearch {
     fn confirm(&self, last: &FinishedStep, failed: Option<f64>) -> Option<f64> {
         let confirmed = self.highest_confirmed();
         if last.has_passed && confirmed.is_none_or(|confirmed| confirmed < last.step.rate) {
+            // This rate hasn't passed with every seed yet. `repetition` selects the next one.
             return Some(last.step.rate);
         }
 
         let Some(confirmed) = confirmed else {
-            // Back off faster after repeated failures.
+            // Back off by the margin for the first two failures, and then square the factor with each one.
             let failures =
                 self.tried.iter().filter(|tried| tried.step.is_long() && !tried.has_passed).count();
             return self.below(failed?, self.margin.powi(1 << failures.saturating_sub(2).min(8)));
         };
 
         // The backoff may have overshot, so bisect upward again before measuring the rate to report.
+        // Without a failure, the maximum rate is confirmed and we're done. Real-time steps already include the
+        // margin, so their ceiling needs it too.
         let ceiling = if self.is_simulated { failed? } else { failed? * self.margin };
         between(confirmed, ceiling / PRECISION)
             .or_else(|| self.candidate().filter(|rate| self.long_passes(*rate) == 0))

@@ -63,6 +63,8 @@ impl OffsetEstimator {
             return;
         }
 
+        // Assuming that the remote clock was read halfway through minimizes the worst-case error. That clock may be
+        // behind ours, so the difference wraps into a signed value.
         let at_ns = sent_ns.midpoint(received_ns);
         let offset_ns = theirs_ns.wrapping_sub(at_ns).cast_signed();
         let round_trip_ns = received_ns - sent_ns;
@@ -75,12 +77,15 @@ impl OffsetEstimator {
             if jump_ns > MIN_JUMP_NS.max(known.uncertainty_ns + round_trip_ns.div_ceil(2)) {
                 let began = Time(self.samples.back().map_or(at_ns, |last| last.at_ns));
                 self.jumps.record(Stall { began, lasted: Duration::from_nanos(jump_ns) });
+                // The old samples have the old offset, and comparing them with new ones would look like drift.
                 self.samples.clear();
             }
         }
 
         if round_trip_ns <= MAX_USABLE_ROUND_TRIP_NS {
             let drifts = self.samples.iter().map(|earlier| {
+                // Each offset can be wrong by half its round trip, so only a difference beyond the sum of both
+                // halves proves drift. The extra nanosecond makes up for rounding down.
                 let unexplained_ns = offset_ns
                     .abs_diff(earlier.offset_ns)
                     .saturating_sub(round_trip_ns.midpoint(earlier.round_trip_ns) + 1);

@@ -581,6 +581,7 @@ impl SocketNode {
         let Transmit { total_packets, packets, bytes, tries, .. } = transmit;
         let is_datagram = matches!(content, FlightContent::Datagram(_));
         let is_dial = self.stays_connected && matches!(content, FlightContent::Syn(_));
+        // The dial may have completed or been replaced while this SYN was waiting.
         if is_dial && self.is_current(to, &content) != Some(true) {
             return;
         }
@@ -592,6 +593,7 @@ impl SocketNode {
         self.traffic_counters.packets += packets as u64;
         self.traffic_counters.quic_bytes += bytes as u64;
         if is_datagram {
+            // `bytes` is smaller than the message by the UDP headers that its later IPv4 fragments don't carry.
             self.traffic_counters.overcounted_header_bytes += (message_bytes - bytes) as u64;
         } else {
             self.traffic_counters.tcp_packets += packets as u64;
@@ -603,6 +605,7 @@ impl SocketNode {
         // The host may be down, so keep retransmitting the SYN until the dial completes.
         let retry = is_dial.then(|| flight.clone());
         let sent = match flight.content {
+            // The kernel sends these without any help from the process.
             FlightContent::SynAck(..) | FlightContent::Refusal(_) | FlightContent::Reset => {
                 outbox.send_even_if_blocked(to, packets, bytes, flight)
             }
@@ -616,6 +619,7 @@ impl SocketNode {
 
         let (lost, flight) = match (sent, retry) {
             (Err(UndeliveredFlight { lost, flight, .. }), _) => (lost, flight),
+            // Treat even a delivered SYN as lost. If an answer arrives in time, the check above drops the retry.
             (Ok(()), Some(flight)) => (packets, flight),
             (Ok(()), None) => return,
         };

@@ -176,10 +176,14 @@ impl<P> Wheel<P> {
 
     /// Opens the next bucket with events if it begins before `end`. Returns whether it did.
     fn open_next(&mut self, end: Time) -> bool {
+        // Events can still be pushed for any time from `end` on. If we opened a bucket beyond `last`, the ones
+        // before it would all end up in the `late` heap.
         let last = bucket_of(Time(end.nanos().saturating_sub(1)));
         if self.in_buckets == 0 {
             // Skip to the first event in the heap, which may be far away.
             let Some(Reverse(first)) = self.overflow.peek() else { return false };
+            // Stop one bucket short, so that the loop below opens it. Overflow events lie beyond the open bucket,
+            // so this can't underflow.
             let before = bucket_of(first.at) - 1;
             if before >= last {
                 return false;
@@ -189,10 +193,12 @@ impl<P> Wheel<P> {
 
         while self.open < last {
             self.open += 1;
+            // Refill first, because after a skip, this bucket's own events are still in the heap.
             self.refill_ring();
             let bucket = &mut self.buckets[self.open as usize % BUCKETS];
             if bucket.is_empty() {
                 if self.in_buckets == 0 {
+                    // This recurses only once, because the skip either gives up or lands on an event.
                     return self.open_next(end);
                 }
                 continue;

@@ -118,7 +118,11 @@ impl<M: SimTransport> ShardExchange<M> {
 
         let mut waited = Duration::ZERO;
         while now < end {
+            // This can't deadlock, because the slowest shard never has to wait.
             let others = self.wait_for_others(number, &mut waited, |last| last + self.lookahead > now);
+
+            // Shards post their packets before they report progress, and we read the progress before the mail. We
+            // therefore have everything sent before `others`, and nothing sent later can arrive before `bound`.
             self.deliver_mail(number, shard);
             let bound = end.min(others + self.lookahead);
             while now < bound {
@@ -130,6 +134,7 @@ impl<M: SimTransport> ShardExchange<M> {
             }
         }
 
+        // The mailboxes don't outlive this run, so collect the packets that arrive after `end` too.
         self.wait_for_others(number, &mut waited, |last| last >= end);
         self.deliver_mail(number, shard);
         waited

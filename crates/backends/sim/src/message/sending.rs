@@ -269,6 +269,7 @@ impl MessageNode {
         conn.offset += flush.stream_bytes() as u64;
         for queued in &flush.messages {
             self.traffic_counters.message(queued.category, queued.sizes);
+            // That counted one message, but a bundle stands for several.
             self.traffic_counters.messages[queued.category.index()] +=
                 queued.message.message_count() as u64 - 1;
         }
@@ -278,6 +279,7 @@ impl MessageNode {
         conn.sequence = conn.sequence.wrapping_add(u32::from(has_stream));
         let content = FlightContent::Data {
             number: conn.number,
+            // HANDSHAKE_DONE has no flight of its own, but the peer has to acknowledge it too.
             packets: packets as u32 + u32::from(std::mem::take(&mut conn.confirms_handshake)),
             datagrams: datagrams as u32,
             sequence: conn.sequence,
@@ -302,6 +304,9 @@ impl MessageNode {
         let probe_bytes = probes * cost::PROBE_PACKET_BYTES as u64;
         self.elided.send(&mut self.traffic_counters, conn.peer, probes, probe_bytes);
 
+        // QUIC only retransmits stream data. A flight arrives whole or not at all, so we hold back all of its
+        // stream messages, but only charge for resending the lost packets. There is no earlier stall to overwrite,
+        // because `continue_stall` keeps stream messages from getting here during one.
         let FlightContent::Data { mut messages, .. } = flight.content else { return };
         if !has_stream {
             return;
@@ -381,12 +386,15 @@ impl MessageNode {
             return true;
         }
 
+        // The loss has been detected by now. Otherwise, `detect_loss` would have just postponed `retransmit_at`.
         let FlightSize { packets, bytes } = stall.lost;
         self.traffic_counters.packets += packets as u64;
         self.traffic_counters.quic_bytes += bytes as u64;
         conn.number += 1;
         conn.record_sent(now);
 
+        // The new number gets the flight past the peer's duplicate check. `sequence` is still that of the lost
+        // flight, because no stream data has been sent since.
         let content = FlightContent::Data {
             number: conn.number,
             packets: stall.packets,
@@ -401,6 +409,8 @@ impl MessageNode {
             Ok(()) => messages.extend(stall.queued),
             Err(UndeliveredFlight { lost, uplink_drops, flight }) => {
                 let FlightContent::Data { messages, .. } = flight.content else { return true };
+                // As in `send_flight`, we skip the probes if our own queue dropped packets, and just back off.
+                // After a loss in the network, `detect_loss` takes over again and counts the failures itself.
                 stall.is_detected = uplink_drops > 0;
                 stall.failures += u32::from(stall.is_detected);
                 stall.retransmit_at =

@@ -34,6 +34,7 @@ pub(super) fn select(
         )));
     }
 
+    // A replay from the origin has nothing to fold, and gets the snapshot from the loop below instead.
     let mut history = if from == origin { History::default() } else { fold(recording, start, from..end)? };
     let mut cluster = TracedCluster::default();
     add_members(&mut cluster, &mut history)?;
@@ -49,6 +50,8 @@ pub(super) fn select(
             // A fault log names a node only when it fails, so a later event shows that it was up all along.
             history.mention(&event).map_err(at_line(event.line))?;
         } else if at >= from || event.at >= Some(start) && is_write && history.has_member_for(&event) {
+            // Before `from`, we only replay writes by initial members, because `fold` has already applied the
+            // membership changes. Ongoing outages begin at `from`, so they go ahead of the first later event.
             let crashes = if at >= from { mem::take(&mut crashes) } else { Vec::new() };
             for event in crashes.into_iter().chain([event]) {
                 let line = event.line;
@@ -59,6 +62,8 @@ pub(super) fn select(
             }
         }
     }
+
+    // Add the nodes that a fault log only mentions after the end.
     add_members(&mut cluster, &mut history)?;
 
     let mut outline = cluster.outline;

@@ -424,6 +424,7 @@ impl Writes {
         let has_survivor = receivers.all().iter().any(|receiver| receivers.is_always_up(receiver.node));
         let mut outcomes = OutcomeCounts::default();
         for (&writer, writes) in &self.forgotten {
+            // The outcome of a write that no live node stores. It isn't lost if its writer never went down.
             let if_gone = if receivers.is_always_up(writer) {
                 WriteOutcome::Undelivered
             } else if has_survivor || self.expire_on_restart {
@@ -435,6 +436,8 @@ impl Writes {
 
             let leave = self.leaves.get(&writer);
             if let Some(leave) = leave {
+                // Writes from before a leave expire at each node separately, so it's fine if only some nodes still
+                // store them. If none does, that only matters if the writer returned before they expired.
                 let mut starts = receivers.generations(writer).map(|generation| generation.up.start);
                 let is_back_in_time = starts.any(|at| (leave.at..leave.expires_at).contains(&at));
                 let expiring = writes.count_stored(0..=leave.last_counter);
@@ -523,9 +526,13 @@ impl Writes {
         let mut writer = None;
         let mut overwrites = BTreeMap::new();
 
+        // Writes that we don't check, such as those after the measured phase, must still enter the spread, because
+        // receiving one of them can settle an earlier write.
         let writes = self.open.iter().rev().filter(|(dot, _)| is_selected(dot.writer));
         for (&dot, write) in writes.filter(|(_, write)| write.scheduled_at.is_none() || write.due_at >= start)
         {
+            // Start from the nodes that got a later write that settles this one. In a log, that is any write by the
+            // same writer, in a store only one to the same key, and with broadcasts none.
             match self.model {
                 DeliveryModel::Log if writer.replace(dot.writer) == Some(dot.writer) => {}
                 DeliveryModel::Log | DeliveryModel::Broadcast => spread.clear(),

@@ -88,6 +88,7 @@ pub(super) fn filling_history(Facts { run, end, .. }: &Facts<'_>) -> Option<Prob
         return None;
     }
 
+    // We compare the number of past writes in the middle of this run with that in the middle of a longer one.
     // An age is a condition of the result, but a cluster without one is compared with its steady state.
     let writes_now = match starts_idle {
         true => case.random_write_count() / 2.0,
@@ -98,6 +99,7 @@ pub(super) fn filling_history(Facts { run, end, .. }: &Facts<'_>) -> Option<Prob
         false => f64::INFINITY,
     };
 
+    // The resent data will grow by the factor `growth`, and now makes up the fraction `share` of the bandwidth.
     let (growth, share, needed_writes) = match case.subject().state.history.as_ref()? {
         History::Versions => return None,
         History::Log(_) => {
@@ -106,6 +108,7 @@ pub(super) fn filling_history(Facts { run, end, .. }: &Facts<'_>) -> Option<Prob
         }
         History::LastValues => {
             let keys = (case.writers().len() * (case.cluster.keys_per_node + case.workload.hot_keys)) as f64;
+            // The expected fraction of the keys that uniformly random writes hit at least once.
             let written = |writes: f64| 1.0 - (-writes / keys).exp();
             let own_bytes =
                 end.traffic.after.snapshot.nodes.iter().filter_map(|node| Some(node.own_bytes? as f64));
@@ -126,6 +129,8 @@ pub(super) fn filling_history(Facts { run, end, .. }: &Facts<'_>) -> Option<Prob
         None if case.cluster.boot == Boot::Warm => format!("Try --set cluster.age={seconds}s."),
         None => try_warm_up(seconds),
     };
+
+    // Bandwidth will rise to `1 + added` times what we measured, and the error is relative to that value.
     let added = (growth - 1.0) * share;
     problem_if!(
         added / (1.0 + added) > MAX_ERROR,

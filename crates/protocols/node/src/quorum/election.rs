@@ -421,6 +421,7 @@ impl ElectionState {
         let candidacy = *candidacy;
         let votes = echo.total();
         let is_majority = votes.count as usize * 2 > electorate;
+        // Ignore a term that may be forged, but still count the votes.
         let plausible = votes.term <= self.seen_term.saturating_add(MAX_TERM_STEP);
         if plausible {
             self.seen_term = self.seen_term.max(votes.term);
@@ -449,8 +450,11 @@ impl ElectionState {
         }
 
         let elected = own.epoch == 0;
+        // These durations must match the promises in `grant`. Each voter started its clock after `sent_at`, so our
+        // lease ends before any of their promises do.
         let duration = if elected { self.lease / 2 } else { self.lease };
         own.until = own.until.max(own.sent_at + duration);
+        // `renew` scheduled a retry after half a lease, which a majority brings forward to the regular renewal.
         let renew_at = (own.sent_at + self.lease / 4).max(cx.now);
         own.next_wave = if elected { cx.now } else { own.next_wave.min(renew_at) };
         let OwnTerm { term, until, .. } = *own;
@@ -460,6 +464,7 @@ impl ElectionState {
             self.leader = Some((me, term));
             self.failures = 0;
             cx.emit(Event::LeaderChosen { leader: me, term });
+            // Voters only learn that we won from the first renewal, which also extends their promises.
             self.renew(cx);
         }
     }

@@ -336,6 +336,7 @@ impl Consensus {
             return;
         }
         if let Some(Chosen { value, .. }) = &slot.chosen {
+            // We must not vote again, because `mark_chosen` has discarded our accepted value.
             return send_content(cx, from, slot_id, ballot, ProposalBody::Decided(value.clone()));
         }
 
@@ -365,6 +366,8 @@ impl Consensus {
                 yield_to_ballot(cx, slot, Duration::ZERO);
                 self.participate(cx, from, slot_id, wave, &content);
             }
+            // Unlike a Prepare, an Accept may match our promise. It may also exceed it, because the proposer only
+            // needed promises from a majority, which need not include us.
             (WaveArrival::First, ProposalBody::Accept { generations, value })
                 if ballot >= slot.promised && *generations == cx.members.generations_hash() =>
             {
@@ -372,6 +375,7 @@ impl Consensus {
                 let round = if ballot == slot.promised { cx.now - slot.promised_at } else { Duration::ZERO };
                 slot.promised = ballot;
                 if is_recovery(slot_id) {
+                    // We can use another node's query. The generations match, so it began after our restart.
                     self.finish_recovery(value);
                 } else {
                     slot.accepted = Some((ballot, value.clone()));
@@ -380,6 +384,8 @@ impl Consensus {
                 self.participate(cx, from, slot_id, wave, &content);
             }
             _ => {
+                // Either we reject the wave, or our vote already goes to our parent and must not count twice. Reply
+                // anyway, so that the sender stops waiting and learns which ballot it has to beat.
                 let tally = Promises { count: 0, number: slot.promised.number, accepted: None };
                 send_content(cx, from, slot_id, ballot, ProposalBody::Echo { accept: wave.accept, tally });
             }

@@ -72,10 +72,15 @@ impl Replication {
 
         let live = store.key_count(me) - collectable.len() - kept.len();
         let free_keys = MAX_KEYS.saturating_sub(store.key_count(me));
+        // Counting scans the whole log, so we don't do it for every delete. Each one adds at most one collectable
+        // tombstone, so we can skip ahead to `MAX_COLLECTABLE`. Beyond that, we check at fixed intervals.
         *unchecked_deletes = MAX_COLLECTABLE.checked_sub(collectable.len()).unwrap_or(MAX_COLLECTABLE);
 
         // A node that hasn't found its cluster has recovered nothing.
         let is_lost = floor > 0 && !has_found_cluster(store, cx);
+
+        // Wait until the marker drops more keys than it lists. Tombstones count toward `MAX_KEYS`, though, so
+        // compact sooner as the free keys run out.
         let listed = if are_bulky(&collectable, store, me) { 0 } else { live + kept.len() };
         let limit = listed.max(if is_lost { MAX_KEPT } else { 0 });
         let is_due = collectable.len() > limit.min(free_keys).max(MAX_COLLECTABLE);
@@ -83,10 +88,12 @@ impl Replication {
         let outweighs_marker = collectable.len() + kept.len() > live && live <= MAX_LISTED_KEYS;
         let has_kept_enough =
             kept.len() > MAX_KEPT && !is_lost && cx.reconnect.is_empty() && outweighs_marker;
+        // A writer that has never restarted knows all of its keys, so it can safely cover everything.
         if is_due && floor == 0 || has_kept_enough {
             self.compact_all_generations(cx, 0);
         } else if is_due {
             let hashes: Vec<u64> = collectable.into_iter().map(key_hash).collect();
+            // This marker doesn't apply to earlier generations, so their entries survive without being listed.
             let keeps = |entry: &Entry| is_recent(entry) && !is_collectable(entry);
             let Some(marker) = store.compact(me, floor, Scope::OwnGeneration, keeps) else { return };
 

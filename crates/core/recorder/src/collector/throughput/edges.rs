@@ -36,12 +36,14 @@ pub(super) struct Edges {
 impl Edges {
     /// Adds a write of the warm-up or the measured phase.
     pub(super) fn add(&mut self, reach: &WriteCoverage<'_>, measured: &Range<Time>) {
+        // No node can send this write anymore, so its missing deliveries aren't outstanding.
         if reach.has_died_out() {
             return;
         }
 
         let deliveries = reach.deliveries();
         let weight = |count: usize| count as f64 * (reach.value_bytes() + OVERHEAD_BYTES) as f64;
+        // Once a key has been overwritten, the nodes are only owed the newer value, which has its own deliveries.
         let missing_at = |edge| if reach.was_replaced_by(edge) { 0 } else { deliveries.missing_nodes.len() };
         if reach.counts() {
             self.due +=
@@ -49,11 +51,14 @@ impl Edges {
         }
         self.last_arrival = self.last_arrival.max(deliveries.last);
 
+        // A delivery is outstanding at an edge if its write was scheduled before it and it hadn't arrived yet. A
+        // slow write from the warm-up can be outstanding at both, and then cancels out of the difference.
         let edges = [measured.start, measured.end].into_iter().enumerate();
         for (index, edge) in edges.filter(|&(_, edge)| reach.scheduled_at < edge) {
             self.missing[index] += weight(missing_at(edge));
             if deliveries.last >= edge {
                 let count_after = |times: &[Time]| times.iter().filter(|&&at| at >= edge).count();
+                // A delivery that was superseded later on was still owed at the edge.
                 let superseded =
                     if reach.was_replaced_by(edge) { count_after(&deliveries.superseded_times) } else { 0 };
                 let delayed = weight(count_after(&deliveries.times) - superseded);

@@ -31,6 +31,7 @@ impl WriteCoverage<'_> {
             return false;
         }
         if self.was_dropped_with_writer() {
+            // The protocol discarded it on purpose, which is only a loss if it hadn't reached its receivers yet.
             return !self.has_spread();
         }
 
@@ -46,8 +47,10 @@ impl WriteCoverage<'_> {
             receiver.up.end > held_until && received_at.is_some_and(|at| at < held_until)
         });
         if self.has_spread() {
+            // Its original receivers got it, so only nodes that started later can still need it.
             self.is_retained_at(held_until) && !was_handed_over
         } else {
+            // A later write doesn't prove that this one arrived, but nobody needs a value that was overwritten.
             !(was_handed_over && self.was_replaced_by(held_until))
         }
     }

@@ -113,7 +113,10 @@ impl Backlog {
     /// Responses to a digest use [`CHUNK_BYTES`] instead, so that the receiver recognizes a bulk transfer of
     /// old writes and doesn't push them onward.
     pub(super) fn pop(&mut self, store: &NodeStore, bytes_max: usize) -> Option<(Body, usize)> {
+        // A writer may have nothing left to send, for example after `skip`. The batch is then empty, but that writer
+        // has left the queue, so trying again makes progress.
         loop {
+            // The completion only waits for repairs. It overtakes any pushes, in an empty `Delta` if necessary.
             let is_complete = self.completion_pending && self.repairs == 0;
             let reason = if is_complete { QueueReason::Repair } else { self.front()?.1.reason };
             let mut batch = Batch::default();
@@ -121,6 +124,7 @@ impl Backlog {
             let body = match reason {
                 QueueReason::Push => match self.fill_with_pushes(store, bytes_max, &mut batch) {
                     _ if batch.entries.is_empty() => continue,
+                    // `after` lets the receiver tell superseded counters from writes that it has missed.
                     Some(after) => Body::SparseWrites { after, entries: batch.entries },
                     None => Body::Rumors(batch.entries),
                 },
@@ -134,6 +138,7 @@ impl Backlog {
                 QueueReason::Repair => {
                     let bytes_max = if self.completion_pending { CHUNK_BYTES } else { bytes_max };
                     self.fill(QueueReason::Repair, store, bytes_max, &mut batch);
+                    // `fill` requeues what didn't fit, so only the message with the last repair is marked complete.
                     let complete = self.repairs == 0 && std::mem::take(&mut self.completion_pending);
                     if batch.entries.is_empty() && !complete {
                         continue;

@@ -48,6 +48,8 @@ impl DigestTotals {
     pub(super) fn record(&mut self, LogChange { writer, old, new, .. }: LogChange) {
         let [old_bytes, new_bytes] =
             [old, new].map(|log| if log.version > 0 { varint_len(log.version) } else { 0 });
+        // Only the encoded size matters, and most writes don't change it. A size of 0 means that the digest omits
+        // the writer.
         if old_bytes == new_bytes {
             return;
         }
@@ -56,6 +58,8 @@ impl DigestTotals {
         part.version_bytes = part.version_bytes + new_bytes - old_bytes;
         if old_bytes == 0 || new_bytes == 0 {
             part.count = part.count + usize::from(old_bytes == 0) - usize::from(new_bytes == 0);
+            // A boundary lies wherever exactly one of two adjacent writers has a version. Adding or removing a
+            // writer flips that on both of its sides, which covers extending, merging and splitting runs.
             part.toggle_boundary(writer.0);
             part.toggle_boundary(writer.0 + 1);
         }
