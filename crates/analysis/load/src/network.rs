@@ -10,6 +10,9 @@ const CONCLUSIVE_PACKETS: f64 = 3.0;
 /// Losses depend on the load if they are this many times rarer at lower rates.
 const MIN_LOSS_RATIO: f64 = 2.0;
 
+/// A link that is full at one rate can't keep up with this multiple of it.
+const MIN_RATE_RATIO: f64 = 3.0;
+
 /// The packet losses in the steps of one test.
 #[derive(Default)]
 pub(crate) struct NetworkLosses {
@@ -18,6 +21,8 @@ pub(crate) struct NetworkLosses {
     /// Whether the last step was the first with losses, which the next one has to confirm.
     is_retrying: bool,
     confirmed: Option<ConfirmedLoss>,
+    /// The highest rate at which losses were the only problem of a step.
+    highest_carried_rate: f64,
 }
 
 /// The lowest rate at which the network lost packets.
@@ -25,6 +30,8 @@ struct ConfirmedLoss {
     rate: f64,
     cause: LimitCause,
     verdict: Verdict,
+    /// The share of all packets that was lost at this rate.
+    fraction: f64,
     /// The largest share of all packets that was lost at any rate.
     worst_fraction: f64,
 }
@@ -40,7 +47,8 @@ impl NetworkLosses {
         self.is_retrying
     }
 
-    pub(crate) fn record(&mut self, rate: f64, run: &Run) {
+    /// Records a step. `has_kept_up` says whether it would have passed if it were valid.
+    pub(crate) fn record(&mut self, rate: f64, run: &Run, has_kept_up: bool) {
         let was_retry = std::mem::take(&mut self.is_retrying);
         let Some(fleet) = &run.details.fleet else { return };
         let Some(packets) = FleetResult::total_loss(&fleet.agents) else { return };
@@ -52,10 +60,14 @@ impl NetworkLosses {
         } else if Self::affect(run)
             && let Some(cause) = worst_link(fleet, rate)
         {
+            if has_kept_up {
+                self.highest_carried_rate = self.highest_carried_rate.max(rate);
+            }
             self.confirm(ConfirmedLoss {
                 rate,
                 cause,
                 verdict: run.verdict.clone(),
+                fraction: packets.fraction,
                 worst_fraction: packets.fraction,
             });
         }
@@ -79,6 +91,14 @@ impl NetworkLosses {
     /// The verdict of a lossy step, if lower rates may only have passed because they sent too few packets.
     pub(crate) fn constant_loss(&self) -> Option<&Verdict> {
         self.confirmed.as_ref().filter(|loss| !self.depends_on_load(loss)).map(|loss| &loss.verdict)
+    }
+
+    /// The [constant loss](Self::constant_loss), once it is clear that lower rates wouldn't avoid it: the network
+    /// has carried a much higher rate, and lost about as much there.
+    pub(crate) fn unavoidable_loss(&self) -> Option<&Verdict> {
+        let loss = self.confirmed.as_ref()?;
+        let has_room = self.highest_carried_rate >= MIN_RATE_RATIO * loss.rate;
+        self.constant_loss().filter(|_| has_room && MIN_LOSS_RATIO * loss.fraction > loss.worst_fraction)
     }
 
     fn depends_on_load(&self, loss: &ConfirmedLoss) -> bool {
@@ -108,6 +128,10 @@ mod tests {
 
     /// Records a step in which host `a` sent `sent` packets to `b`. The recorder rejects more than five losses.
     fn record(losses: &mut NetworkLosses, rate: f64, sent: u64, lost: u64) {
+        losses.record(rate, &step(sent, lost), true);
+    }
+
+    fn step(sent: u64, lost: u64) -> Run {
         let mut packets = LostPackets::default();
         packets.add(sent, sent - lost);
         let agent =
@@ -120,7 +144,7 @@ mod tests {
         let mut run = Run::default();
         run.details.fleet = Some(FleetResult { agents, ..FleetResult::default() });
         run.verdict.extend((lost > 5).then(|| Problem::new(Severity::Invalid, code::NETWORK_LOSS, "")));
-        losses.record(rate, &run);
+        run
     }
 
     #[test]
@@ -136,6 +160,20 @@ mod tests {
         let link =
             LimitCause::Network { host: "a".into(), link: Resource::Uplink, lost_fraction: 0.02, rate: 20.0 };
         assert_eq!(losses.full_link(), Some(&link));
+    }
+
+    /// Congestion control keeps the losses of a full link about the same, however much is offered.
+    #[test]
+    fn equal_losses_end_the_search_unless_the_link_may_be_full() {
+        for (has_kept_up, lost, is_unavoidable) in [(true, 20, true), (false, 20, false), (true, 6, false)] {
+            let mut losses = NetworkLosses::default();
+            losses.record(60.0, &step(4_000, 80), has_kept_up);
+            losses.record(60.0, &step(4_000, 80), has_kept_up);
+            assert!(losses.unavoidable_loss().is_none());
+
+            record(&mut losses, 15.0, 1_000, lost);
+            assert_eq!(losses.unavoidable_loss().is_some(), is_unavoidable, "{has_kept_up} {lost}");
+        }
     }
 
     #[test]

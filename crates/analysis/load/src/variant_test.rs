@@ -154,7 +154,8 @@ impl<'a> VariantTest<'a> {
         }
         let outcome = describe(index, step, run, &failures);
 
-        self.network.record(step.rate, run);
+        let has_kept_up = failures.iter().all(|failure| matches!(failure, StepFailure::Invalid { .. }));
+        self.network.record(step.rate, run, has_kept_up);
 
         // Leaving a step unrecorded makes it the next one again.
         let may_be_distorted = !outcome.has_passed() || is_light_load && LightLoad::is_slow(run);
@@ -163,8 +164,10 @@ impl<'a> VariantTest<'a> {
         }
 
         // Overload can't invalidate a simulation, so a pass at another rate would only hide the problem.
-        if self.plan.is_simulated && !run.verdict.status.is_valid() {
-            self.invalid_step = Some(run.verdict.clone());
+        let invalid_simulation =
+            Some(&run.verdict).filter(|verdict| self.plan.is_simulated && !verdict.status.is_valid());
+        if let Some(verdict) = invalid_simulation.or_else(|| self.network.unavoidable_loss()) {
+            self.invalid_step = Some(verdict.clone());
             self.search.record(step, &outcome);
             return outcome;
         }
