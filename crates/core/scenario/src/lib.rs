@@ -1,19 +1,21 @@
 //! Scenario configuration: the cluster, network, workload and faults of a benchmark.
 //!
 //! [`ScenarioBuilder`] layers presets, TOML files and `key=value` overrides, validating each key as it goes.
-//! [`ScenarioBuilder::finish`] then resolves those settings, a [`Scenario`], into an immutable [`Case`].
+//! [`ScenarioBuilder::finish`] then resolves those settings, a [`Scenario`], into an immutable [`Case`], which has
+//! everything that one run needs.
 //! [`ScenarioBuilder::into_matrix`] does the same for each point of a parameter sweep.
 //!
-//! The crate has four folders, and each uses only the ones above it:
+//! The crate has four folders, and each uses only the earlier ones:
 //!
 //! | Folder | Subject | What to add there |
 //! |---|---|---|
 //! | `settings` | What a file can say | A key, as a field of its table. A kind of fault, in `fault/kind.rs` |
-//! | `catalog` | The keys and protocols that exist | Nothing, because it reads them from `settings` |
+//! | `catalog` | The keys and protocols that exist | Nothing, because it derives them from the types |
 //! | `case` | Validation, and what follows from the settings | A rule that spans keys, in `rules.rs` |
 //! | `builder` | From layers to a case | A default that depends on other keys, in `defaults.rs` |
 //!
-//! Each protocol declares its own `[node]` settings and is registered in [`Protocols`].
+//! Each protocol declares its own `[node]` settings in its own crate. The coordinator's registry adds it to
+//! [`Protocols`].
 
 // What a file can say.
 mod settings;

@@ -67,9 +67,9 @@ pub(crate) fn check_totals(scenario: &Scenario) -> Result<(), Error> {
 }
 
 /// Checks what depends on the plan.
-pub(super) fn check_planned(scenario: &Case) -> Result<(), Error> {
-    faults::check_planned(scenario)?;
-    state(scenario)
+pub(super) fn check_planned(case: &Case) -> Result<(), Error> {
+    faults::check_planned(case)?;
+    state(case)
 }
 
 fn cluster(scenario: &Scenario) -> Result<(), Error> {
@@ -111,15 +111,15 @@ fn listed_seeds(scenario: &Scenario) -> Result<(), Error> {
     Ok(())
 }
 
-fn state(scenario: &Case) -> Result<(), Error> {
-    let cluster = &scenario.cluster;
-    let nodes = scenario.total_nodes();
-    if scenario.subject().state.writes_are_events || scenario.traced_workload().is_some() {
+fn state(case: &Case) -> Result<(), Error> {
+    let cluster = &case.cluster;
+    let nodes = case.total_nodes();
+    if case.subject().state.writes_are_events || case.traced_workload().is_some() {
         return Ok(());
     }
 
     // The constant value and the hot keys that a node writes count toward its limit.
-    let hot_keys = scenario.workload.hot_keys.min(MAX_HOT_KEY_WRITES as usize);
+    let hot_keys = case.workload.hot_keys.min(MAX_HOT_KEY_WRITES as usize);
     let keys_max = MAX_KEYS_PER_NODE - hot_keys - usize::from(cluster.constant_bytes > 0);
     if cluster.keys_per_node > keys_max {
         let problem = format!(
@@ -129,15 +129,14 @@ fn state(scenario: &Case) -> Result<(), Error> {
         return conflict("cluster.keys_per_node", problem, "use fewer keys (`--state-size`)");
     }
 
-    let growth_bytes = scenario.workload.write_bytes.saturating_sub(cluster.value_bytes);
-    let state_bytes =
-        scenario.stored_data().bytes + scenario.owner_count() * cluster.keys_per_node * growth_bytes;
+    let growth_bytes = case.workload.write_bytes.saturating_sub(cluster.value_bytes);
+    let state_bytes = case.stored_data().bytes + case.owner_count() * cluster.keys_per_node * growth_bytes;
     if state_bytes > MAX_STATE_BYTES {
         let problem = format!(
             "is {}, so {} nodes would store up to {state_bytes} bytes in {}-byte values (the maximum is \
              {MAX_STATE_BYTES})",
             cluster.keys_per_node,
-            scenario.owner_count(),
+            case.owner_count(),
             cluster.value_bytes + growth_bytes
         );
         let hint = "use fewer nodes, fewer keys (`--state-size`) or smaller values";
@@ -145,9 +144,9 @@ fn state(scenario: &Case) -> Result<(), Error> {
     }
 
     // A node's later writes overwrite its earlier ones, and only a burst can add keys.
-    let fixed_bytes = scenario.fixed_writes().bytes;
-    let bytes_per_node = scenario.writes.iter().map(|write| {
-        write.count.max(cluster.keys_per_node) * write.bytes.unwrap_or(scenario.workload.write_bytes)
+    let fixed_bytes = case.fixed_writes().bytes;
+    let bytes_per_node = case.writes.iter().map(|write| {
+        write.count.max(cluster.keys_per_node) * write.bytes.unwrap_or(case.workload.write_bytes)
     });
     let stored = fixed_bytes.min(nodes * bytes_per_node.max().unwrap_or(0));
     if stored > MAX_STATE_BYTES {

@@ -65,21 +65,21 @@ fn check_outages(faults: &[Fault], nodes: usize) -> Result<(), Error> {
 }
 
 /// Checks that some node is always up, counting the events of a trace.
-fn check_trace_outages(scenario: &Case) -> Result<(), Error> {
-    if scenario.workload.trace.is_none() {
+fn check_trace_outages(case: &Case) -> Result<(), Error> {
+    if case.workload.trace.is_none() {
         return Ok(());
     }
 
-    let lead_time = scenario.phases.fault_lead_time;
-    let mut changes = Vec::from_iter(scenario.plan().joins.iter().map(|&(at, _)| (lead_time + at, 1)));
-    changes.extend(scenario.plan().leaves.iter().map(|&(at, _)| (lead_time + at, -1)));
-    for fault in scenario.plan().faults.iter().filter(|fault| fault.kind.stops_nodes()) {
+    let lead_time = case.phases.fault_lead_time;
+    let mut changes = Vec::from_iter(case.plan().joins.iter().map(|&(at, _)| (lead_time + at, 1)));
+    changes.extend(case.plan().leaves.iter().map(|&(at, _)| (lead_time + at, -1)));
+    for fault in case.plan().faults.iter().filter(|fault| fault.kind.stops_nodes()) {
         let nodes = fault.nodes.len() as i64;
         changes.push((fault.at, -nodes));
         changes.extend(fault.end().map(|end| (end, nodes)));
     }
 
-    let Some(at) = first_total_outage(scenario.cluster.nodes, changes) else { return Ok(()) };
+    let Some(at) = first_total_outage(case.cluster.nodes, changes) else { return Ok(()) };
     let problem = format!("leaves no node up {} into the run", format_duration(at));
     conflict(trace::KEY, problem, "add nodes that stay up with `--nodes`")
 }
@@ -254,17 +254,15 @@ fn recurrence(fault: &Fault, nodes: usize) -> Result<(), Error> {
 }
 
 /// Checks rules that depend on the selected nodes.
-pub(super) fn check_planned(scenario: &Case) -> Result<(), Error> {
-    writers(scenario)?;
-    check_trace_outages(scenario)?;
+pub(super) fn check_planned(case: &Case) -> Result<(), Error> {
+    writers(case)?;
+    check_trace_outages(case)?;
 
-    for fault in &scenario.plan().faults {
+    for fault in &case.plan().faults {
         if fault.kind.suspends_nodes() {
-            check_suspended_nodes(fault, &scenario.plan().faults)?;
+            check_suspended_nodes(fault, &case.plan().faults)?;
         }
-        if fault.kind.affects_links()
-            && fault.first_side.is_none()
-            && fault.nodes.len() == scenario.cluster.nodes
+        if fault.kind.affects_links() && fault.first_side.is_none() && fault.nodes.len() == case.cluster.nodes
         {
             let nodes = fault.nodes.len();
             let kind = fault.kind.name();
@@ -277,15 +275,15 @@ pub(super) fn check_planned(scenario: &Case) -> Result<(), Error> {
 }
 
 /// Checks that every node with a scheduled write is up at that time.
-fn writers(scenario: &Case) -> Result<(), Error> {
-    for write in &scenario.writes {
+fn writers(case: &Case) -> Result<(), Error> {
+    for write in &case.writes {
         let Some(node) = write.node else { continue };
-        if scenario.plan().leaves.iter().any(|&(at, leaver)| leaver == node && at <= write.at) {
+        if case.plan().leaves.iter().any(|&(at, leaver)| leaver == node && at <= write.at) {
             let problem = format!("is {}, which has left by then in the trace", node.0);
             return conflict("write.node", problem, "choose another node, or schedule the write earlier");
         }
-        for stop in &scenario.plan().faults {
-            if stop.is_down(node, scenario.phases.fault_lead_time + write.at) {
+        for stop in &case.plan().faults {
+            if stop.is_down(node, case.phases.fault_lead_time + write.at) {
                 let at = format_duration(write.at);
                 let stopped = format_duration(stop.at);
                 let kind = stop.kind.name();

@@ -1,4 +1,4 @@
-//! The fault kinds and their properties.
+//! The fault kinds and their properties. The coordinator carries them out, in its `faults.rs`.
 //!
 //! To add a kind, add a [`FaultKind`] variant and an arm in `FaultKind::spec`. Kind-specific keys go in
 //! [`FaultSettings`].
