@@ -1,4 +1,4 @@
-"""Markdown tables of the results in bench-results/, which scripts/docs/update-docs.py inserts into the pages."""
+"""Markdown tables of the results in bench-results/, which update-docs.py inserts into the pages."""
 
 import csv
 import itertools
