@@ -83,7 +83,8 @@ mod tests {
 
     #[test]
     fn stages_are_the_measured_phase_and_round_trip() {
-        let spike = scenario(&["phases.measure = '1m'", SPIKE]).expect("stages replace the earlier duration");
+        let spike = scenario(&["phases = { warm_up = '5s', measure = '1m' }", SPIKE])
+            .expect("stages replace the earlier duration");
         assert_eq!(spike.phases.measure, Duration::from_secs(12));
         assert_eq!(spike.peak_writes_per_second(), 500.0);
         assert_eq!(spike.random_write_count(), 5.0 * 10.0 + 10.0 * 60.0 + 2.0 * 500.0);

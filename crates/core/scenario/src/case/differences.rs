@@ -213,6 +213,7 @@ mod tests {
 
     fn changed_keys(settings: &[&str]) -> Vec<String> {
         let mut builder = ScenarioBuilder::new(testing::protocols());
+        builder.set("phases.warm_up=5s").expect("the default is valid");
         settings.iter().for_each(|setting| builder.set(setting).expect("a valid setting"));
         changed_settings(&builder.finish().expect("a valid scenario"), &testing::protocols())
             .into_iter()
