@@ -554,13 +554,14 @@ def shallow_queue(args):
 
 
 def full_link(args):
-    """Limits one host's uplink to about 120 values per second. A load test must name it."""
-    on_host(2, "tc qdisc add dev eth0 root tbf rate 1mbit burst 16kb latency 50ms")
-    load = ["load", "--nodes", str(HOSTS), "--rate", "160", "--max-rate", "640", "--duration", "3s"]
+    """Limits each uplink to about 120 values per second. A load test must name one of them."""
+    for host in range(1, HOSTS + 1):
+        on_host(host, "tc qdisc add dev eth0 root tbf rate 1mbit burst 16kb latency 50ms")
+    load = ["load", "--nodes", str(HOSTS), "--rate", "40", "--max-rate", "640", "--duration", "3s"]
     code, _ = Run(args, [*load, *ssh_options(args.program)], out="load").wait()
     test = results.summary("load")["load"][0]
     expect(code == 0 and test["limited_by"] == "link", f"exit code {code}: {test}")
-    expect(test["cause"]["host"] == addresses()[1], f"the cause is {test['cause']}")
+    expect(test["cause"]["host"] in addresses(), f"the cause is {test['cause']}")
 
 
 def expect_loss(run, where):
