@@ -220,9 +220,7 @@ fn library_name(command: &str) -> String {
 
 /// `unused` has the unused settings of each variant.
 fn reject(variants: &[Variant], unused: &[Vec<String>], registry: &Registry) -> Result<(), Error> {
-    for key in
-        variants.iter().flat_map(|variant| variant.point.pairs().map(|(key, _)| key)).unique().collect_vec()
-    {
+    for key in variants.iter().flat_map(|variant| variant.point.pairs().map(|(key, _)| key)).unique() {
         let cases = variants.iter().zip(unused).filter(|(variant, _)| !variant.point.value(key).is_empty());
         let (ignoring, others): (Vec<_>, Vec<_>) = cases.partition(|(variant, unused)| {
             unused.iter().any(|other| other == key) || !is_used(&variant.case, key)

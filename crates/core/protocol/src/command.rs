@@ -33,7 +33,7 @@ pub fn is_multi_writer(key: &str) -> bool {
     key.starts_with(SHARED_KEY_PREFIX)
 }
 
-/// A command to a node.
+/// A command to a node. Later versions may add commands, and a protocol should ignore those that it does not know.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Command {

@@ -7,7 +7,7 @@ use rumormill_alternatives::{BaselineTiming, FocaSettings, MemberlistSettings};
 use rumormill_node::NodeSettings;
 use rumormill_protocol::Error;
 
-use crate::{Protocols, RUMORMILL, ScenarioBuilder};
+use crate::{Case, Protocols, RUMORMILL, ScenarioBuilder};
 
 pub(crate) fn protocols() -> Protocols {
     let mut protocols = Protocols::default();
@@ -22,6 +22,13 @@ pub(crate) fn protocols() -> Protocols {
 /// An idle cluster.
 pub(crate) fn builder() -> ScenarioBuilder {
     preset("idle")
+}
+
+/// An idle cluster with overrides such as `cluster.nodes=10`.
+pub(crate) fn case_with(settings: &[&str]) -> Result<Case, Error> {
+    let mut builder = builder();
+    settings.iter().try_for_each(|setting| builder.set(setting))?;
+    builder.finish()
 }
 
 pub(crate) fn preset(name: &str) -> ScenarioBuilder {

@@ -49,7 +49,7 @@ pub(super) fn checks(summary: &Summary) -> Vec<Notice> {
         Notice::new(Tone::Good, passed.join(", ")),
     ];
     let writing = rows.iter().filter(|row| row.samples.writes > 0);
-    for reason in writing.clone().filter_map(|row| row.not_checked).unique().collect_vec() {
+    for reason in writing.clone().filter_map(|row| row.not_checked).unique() {
         let affected = writing.clone().filter(|row| row.not_checked == Some(reason));
         let names = list(&affected.map(|row| row.variant.clone()).unique().collect_vec());
         if reason != NotChecked::NotReported {

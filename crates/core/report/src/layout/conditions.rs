@@ -429,7 +429,7 @@ fn trace(cluster: &Conditions) -> Option<String> {
 
 fn faults(clusters: &[&Conditions]) -> String {
     let mut parts = Vec::new();
-    for kind in clusters.iter().flat_map(|cluster| cluster.faults.keys()).unique().collect_vec() {
+    for kind in clusters.iter().flat_map(|cluster| cluster.faults.keys()).unique() {
         let counts = clusters.iter().map(|cluster| cluster.faults.get(kind).copied().unwrap_or(0));
         parts.push(
             counted(counts, "node", "nodes")

@@ -97,21 +97,17 @@ pub(super) fn resolve(scenario: &mut Scenario) -> Result<(), Error> {
 
 #[cfg(test)]
 mod tests {
-    use rumormill_protocol::Error;
-
     use super::*;
-    use crate::{Case, description, testing, topologies};
-
-    fn scenario(settings: &[&str]) -> Result<Case, Error> {
-        let mut builder = testing::builder();
-        settings.iter().try_for_each(|setting| builder.set(setting))?;
-        builder.finish()
-    }
+    use crate::{
+        description,
+        testing::{self, case_with},
+        topologies,
+    };
 
     #[test]
     fn every_topology_round_trips() {
         for name in topologies() {
-            let scenario = scenario(&[&format!("topology={name}")]).expect("a valid topology");
+            let scenario = case_with(&[&format!("topology={name}")]).expect("a valid topology");
             let mut reloaded = testing::builder();
             reloaded.overlay(&scenario.to_toml()).expect("printed by to_toml");
             let reloaded = reloaded.finish().expect("a valid scenario");
@@ -123,7 +119,7 @@ mod tests {
     #[test]
     fn topology_description_includes_source_and_max_latency() {
         for (name, text) in TOPOLOGIES {
-            let longest = scenario(&[&format!("topology={name}")]).expect("a topology").latency_max();
+            let longest = case_with(&[&format!("topology={name}")]).expect("a topology").latency_max();
             let (_, stated) = description(text).split_once("Up to ").expect("a latency");
             let (stated, _) = stated.split_once(" one way").expect("a latency");
             let stated = rumormill_protocol::parse_duration(stated).expect("a duration");

@@ -40,21 +40,14 @@ pub(super) fn check(scenario: &Scenario) -> Result<(), Error> {
 mod tests {
     use std::time::Duration;
 
-    use super::*;
-    use crate::{Case, testing};
-
-    fn scenario(settings: &[&str]) -> Result<Case, Error> {
-        let mut builder = testing::builder();
-        settings.iter().try_for_each(|setting| builder.set(setting))?;
-        builder.finish()
-    }
+    use crate::testing::{self, case_with};
 
     #[test]
     fn zones_are_proportional_and_seeds_span_them() {
         let zones =
             r#"zones=[{name="eu", nodes="50%"}, {name="us", nodes="30%"}, {name="asia", nodes="20%"}]"#;
         for nodes in [10, 11, 997] {
-            let assigned = scenario(&[&format!("cluster.nodes={nodes}"), zones])
+            let assigned = case_with(&[&format!("cluster.nodes={nodes}"), zones])
                 .expect("a valid scenario")
                 .zone_of_nodes();
 
@@ -75,18 +68,18 @@ mod tests {
             let sizes: Vec<_> = sizes.split(',').collect();
             let zones =
                 format!("zones=[{{name=\"a\", nodes={}}}, {{name=\"b\", nodes={}}}]", sizes[0], sizes[1]);
-            let error = scenario(&[&zones]).expect_err("not all nodes have a zone");
+            let error = case_with(&[&zones]).expect_err("not all nodes have a zone");
             assert_eq!(testing::conflict_key(&error), "zones.nodes");
             assert!(error.to_string().contains(sum), "{error}");
         }
-        assert!(scenario(&["topology=three-zones", "cluster.nodes=7"]).is_ok());
+        assert!(case_with(&["topology=three-zones", "cluster.nodes=7"]).is_ok());
     }
 
     #[test]
     fn too_many_crashes_are_rejected_with_and_without_zones() {
         let crash = r#"fault=[{at="1s", kind="crash", nodes=200}]"#;
         let [without, with] = ["none", "three-zones"].map(|topology| {
-            let rejected = scenario(&[&format!("topology={topology}"), crash]);
+            let rejected = case_with(&[&format!("topology={topology}"), crash]);
             rejected.expect_err("there are 100 nodes").to_string()
         });
         assert_eq!(with, without);
@@ -101,7 +94,7 @@ mod tests {
                 r#"{at="9s", kind="crash", nodes="zone:c"}]"#
             ),
         ];
-        let first = scenario(&settings).expect("a valid scenario");
+        let first = case_with(&settings).expect("a valid scenario");
 
         let mut builder = testing::builder();
         builder.overlay(&first.to_toml()).expect("it was just printed");
@@ -116,7 +109,7 @@ mod tests {
         );
 
         let unknown =
-            scenario(&["fault=[{at=\"1s\", kind=\"crash\", nodes=\"zone:x\"}]"]).expect_err("no zones");
+            case_with(&["fault=[{at=\"1s\", kind=\"crash\", nodes=\"zone:x\"}]"]).expect_err("no zones");
         assert_eq!(testing::conflict_key(&unknown), "fault.nodes");
         assert!(unknown.to_string().contains("`x`"), "{unknown}");
     }
