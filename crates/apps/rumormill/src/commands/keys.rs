@@ -186,7 +186,7 @@ See [How metrics are measured](../design/method.md) for the network and fault mo
 [Protocols and presets](protocols.md#presets) for the `[node]` presets.
 ";
 
-/// The Markdown tables of docs/reference/scenario.md.
+/// The text of docs/reference/scenario.md.
 fn markdown(all: &[ScenarioKey]) -> String {
     let mut text = HEAD.to_owned();
     for keys in all.chunk_by(|key, next| table(key) == table(next) && key.protocols == next.protocols) {
@@ -196,8 +196,7 @@ fn markdown(all: &[ScenarioKey]) -> String {
             (Some(_), protocols) => format!("\n## `[node]`: {} settings\n", protocols.join(" and ")),
         };
 
-        text += "\n| Key | Default | Values | Meaning |\n|---|---|---|---|\n";
-        text.extend(keys.iter().map(row));
+        text.extend(keys.iter().map(section));
     }
     text
 }
@@ -207,14 +206,25 @@ fn table(key: &ScenarioKey) -> &str {
     key.path.rsplit_once('.').map_or("", |(table, _)| table)
 }
 
-fn row(key: &ScenarioKey) -> String {
-    let name = key.path.rsplit('.').next().unwrap_or(&key.path);
-    let default = key.default.as_ref().map(|default| format!("`{default}`")).unwrap_or_default();
-    let values: Vec<_> =
-        key.values.iter().map(|(name, description)| format!("`\"{name}\"`: {description}")).collect();
-    let takes = if values.is_empty() { key.takes.clone() } else { values.join("<br>") };
-    let kinds = if key.kinds.is_empty() { String::new() } else { format!(" Applies to: {}.", kinds(key)) };
-    format!("| `{name}` | {default} | {takes} | {}{kinds} |\n", key.description)
+/// A heading and a paragraph for `key`, followed by its choices if it has any.
+fn section(key: &ScenarioKey) -> String {
+    let mut text = format!("\n### `{}`\n\n{}", key.path, key.description);
+    if key.values.is_empty() {
+        text += &format!(" Takes {}.", key.takes);
+    }
+    if let Some(default) = &key.default {
+        text += &format!(" Default: `{default}`.");
+    }
+    if !key.kinds.is_empty() {
+        text += &format!(" Applies to: {}.", kinds(key));
+    }
+    text.push('\n');
+
+    if !key.values.is_empty() {
+        text.push('\n');
+        text.extend(key.values.iter().map(|(name, description)| format!("- `\"{name}\"`: {description}\n")));
+    }
+    text
 }
 
 #[cfg(test)]
