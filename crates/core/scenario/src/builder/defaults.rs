@@ -56,7 +56,8 @@ impl ScenarioBuilder {
         self.get(key::WARM_UP.path).is_some() || self.trace().is_some_and(Trace::is_workload)
     }
 
-    /// The warm-up that the subject needs. Unless a layer sets it, it lasts until the traffic of writes is steady.
+    /// The warm-up that the subject needs. Unless a layer sets it, it lasts until the traffic of writes is steady,
+    /// and has room for the faults that start in it.
     pub(super) fn warm_up(&self, scenario: &Scenario) -> Duration {
         // Whatever is compared with a slow starter waits as long, to keep the comparison fair.
         let idle = self.subjects().into_iter().filter_map(|subject| subject.warm_up.idle);
@@ -72,13 +73,34 @@ impl ScenarioBuilder {
             // Round up to whole burst intervals, so that warm-up bursts match the measured ones.
             needed = burst_interval.mul_f64(needed.div_duration_f64(burst_interval).ceil());
         }
-        needed.min(Phases::MAX_AUTO_WARM_UP).max(shortest)
+        needed.min(Phases::MAX_AUTO_WARM_UP).max(shortest).max(scenario.phases.fault_lead_time)
     }
 }
 
 #[cfg(test)]
 mod tests {
     use crate::testing;
+
+    #[test]
+    fn the_default_warm_up_covers_the_lead_time_of_faults() {
+        let mut builder = testing::builder();
+        builder.set("phases.fault_lead_time=90s").expect("a valid key");
+        assert_eq!(builder.finish().expect("a valid scenario").phases.warm_up.as_secs(), 90);
+    }
+
+    /// Agents and saved scenarios get the warm-up as an explicit key, so it must not change the verdict.
+    #[test]
+    fn the_limit_on_writes_includes_the_default_warm_up() {
+        let mut builder = testing::builder();
+        let text = "workload = { hot_keys = 2, writes_per_second = 400 }\nphases.measure = \"35s\"";
+        builder.overlay(text).expect("valid keys");
+        builder.set("node.sync=delta").expect("a valid key");
+        assert!(builder.clone().finish().is_ok());
+
+        builder.set("node.sync_interval=20s").expect("a valid key");
+        let error = builder.finish().expect_err("too many writes");
+        assert!(error.message.contains("limits the run to"), "{}", error.message);
+    }
 
     #[test]
     fn each_point_derives_its_own_window_also_from_the_saved_scenario() {

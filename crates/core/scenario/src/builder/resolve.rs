@@ -22,16 +22,20 @@ impl ScenarioBuilder {
 
     /// Validates complete settings, and adapts them to their subject.
     pub(super) fn resolve(&self, mut scenario: Scenario) -> Result<Case, Error> {
-        rules::check_totals(&scenario)?;
+        let validate = |scenario, skipped| {
+            rules::check_totals(&scenario)?;
+            Case::new(scenario, skipped)
+        };
+
         let mut skipped = Features::empty();
         if scenario.subject().kind == SubjectKind::Program {
             scenario.run.on = BackendKind::Programs;
-            skipped = Case::new(scenario.clone(), skipped)?.unsupported();
+            skipped = validate(scenario.clone(), skipped)?.unsupported();
             support::remove(&mut scenario, skipped);
         }
         scenario.phases.warm_up = self.warm_up(&scenario);
 
-        let case = Case::new(scenario, skipped)?;
+        let case = validate(scenario, skipped)?;
         write_rate::check_growth(&case, self.get(key::WRITES_PER_SECOND.path))?;
         Ok(case)
     }
@@ -80,7 +84,12 @@ impl ScenarioBuilder {
             }
 
             if let Some(name) = table.keys().find(|name| protocols.iter().all(|own| !own.accepts_key(name))) {
-                let problem = format!("is not supported by {}", names.join(" or "));
+                let problem = match &names[..] {
+                    [others @ .., last] if others.len() > 1 => {
+                        format!("is not supported by {} or {last}", others.join(", "))
+                    }
+                    _ => format!("is not supported by {}", names.join(" or ")),
+                };
                 let hint = match &Vec::from_iter(protocols[0].key_names())[..] {
                     [] => "remove it".to_owned(),
                     known => format!("remove it, or use one of: {}", known.join(", ")),

@@ -36,7 +36,7 @@ pub(super) fn check(scenario: &Scenario) -> Result<(), Error> {
     faults::check(scenario)
 }
 
-/// Checks the limits on what the user's phases add up to. A longer warm-up or load step may exceed them.
+/// Checks the limits on what the phases add up to. The steps of a load test may exceed them.
 pub(crate) fn check_totals(scenario: &Scenario) -> Result<(), Error> {
     let proposals = scenario.workload.proposals_per_second * scenario.phases.measure.as_secs_f64();
     if proposals > MAX_PROPOSALS {

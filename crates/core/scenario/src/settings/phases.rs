@@ -22,7 +22,7 @@ pub struct Phases {
     #[serde(with = "Span::<0, DAY>")]
     pub warm_up: Duration,
     /// Start the fault schedule this long before the measured phase, so that `fault.at` counts from
-    /// there. Must not exceed `warm_up`.
+    /// there. The default warm-up grows to fit it.
     #[serde(with = "Span::<0, DAY>")]
     pub fault_lead_time: Duration,
     /// Duration of the measured phase. `"auto"` is 35 s, or longer if writes are rare or the sync interval
