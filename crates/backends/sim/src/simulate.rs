@@ -7,7 +7,7 @@ use rumormill_coordinator::{
 };
 use rumormill_protocol::Error;
 use rumormill_results::{Run, code};
-use rumormill_scenario::{BackendKind, Case, key};
+use rumormill_scenario::{BackendKind, Case, ScenarioBuilder, key};
 
 use crate::Sim;
 
@@ -26,13 +26,20 @@ pub fn build_variant(case: Case, registry: &Registry) -> Result<Variant, Error> 
 /// `rumormill run --on sim --preset NAME --set KEY=VALUE`.
 ///
 /// # Errors
-/// Fails if the preset or a setting is invalid, or if the protocol rejects the scenario.
+/// Fails if the preset or a setting is invalid, if a setting is a sweep, or if the protocol rejects the scenario.
 pub fn simulate(registry: &Registry, preset: &str, settings: &[&str]) -> Result<Run, Error> {
     let mut builder = registry.builder();
     builder.apply_preset(preset)?;
-    for setting in settings {
+    let (workloads, others): (Vec<&str>, Vec<&str>) =
+        settings.iter().partition(|setting| ScenarioBuilder::names_workload(setting));
+    for setting in workloads.into_iter().chain(others) {
         builder.set(setting)?;
     }
+    if let Some(key) = builder.first_axis() {
+        return Err(Error::input(format!("`{key}` is swept, but `simulate` runs a single case"))
+            .hint("call it once for each value"));
+    }
+
     builder.assign(key::ON, BackendKind::Sim)?;
     let variant = build_variant(builder.finish()?, registry)?;
     variant.preflight()?;

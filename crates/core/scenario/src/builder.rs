@@ -201,6 +201,12 @@ impl ScenarioBuilder {
         self.set_value(path, parse_value(text))
     }
 
+    /// Whether an override for [`set`](Self::set) names a workload. That resets the keys that workloads define, so
+    /// it has to come before the other overrides.
+    pub fn names_workload(setting: &str) -> bool {
+        setting.split_once('=').is_some_and(|(path, _)| path.trim() == WORKLOAD_KEY)
+    }
+
     /// Sweeps a key over several values, like `[matrix]`. Each is parsed as in [`set`](Self::set).
     ///
     /// # Errors

@@ -194,9 +194,8 @@ impl ScenarioOptions {
         }
 
         set_if_given(builder, "--workload", "workload.name", self.workload.as_deref())?;
-        // A named workload replaces the earlier one, so it comes before everything that changes it.
         let (workloads, settings): (Vec<_>, Vec<_>) =
-            self.set.iter().partition(|setting| has_key(setting, "workload.name"));
+            self.set.iter().partition(|setting| ScenarioBuilder::names_workload(setting));
         for setting in workloads {
             set(builder, &format!("--set {setting}"), setting)?;
         }

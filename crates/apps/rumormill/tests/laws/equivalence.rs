@@ -98,8 +98,11 @@ fn a_point_is_the_same_alone_in_a_sweep_and_resumed() {
 fn the_library_gives_the_same_result_as_the_command() {
     let registry = rumormill::standard_registry();
     let slow_gossip = ["node.sync=delta", "node.sync_interval=5s"];
+    let late_workload = ["workload.writes_per_second=20", "workload.name=config"];
 
-    for ((preset, text), extra) in all_presets().cartesian_product([&[][..], &slow_gossip]) {
+    let with_workload = all_presets().filter(|(name, _)| *name == "writes").zip([&late_workload[..]]);
+    let cases = all_presets().cartesian_product([&[][..], &slow_gossip]).chain(with_workload);
+    for ((preset, text), extra) in cases {
         let settings = [&["cluster.nodes=20", "fidelity=message", "repetitions=1"], extra].concat();
         let simulated = rumormill::simulate(&registry, preset, &settings).expect("a valid scenario");
 
@@ -111,6 +114,9 @@ fn the_library_gives_the_same_result_as_the_command() {
         let hash = simulated.event_hash.expect("a simulation has a hash");
         assert_eq!(outcome.summary().runs[0].event_hash, Some(hash), "{preset} with {extra:?}");
     }
+
+    let sweep = rumormill::simulate(&registry, "writes", &["matrix.nodes=[10, 20]"]);
+    assert!(sweep.is_err_and(|error| error.message.contains("is swept")));
 }
 
 #[test]
