@@ -99,7 +99,7 @@ fn a_later_write_gives_a_lost_one_no_latency() {
 
     assert_eq!(run.metrics.exact(metric::LOST_WRITES), Some(1.0));
     assert_eq!(run.samples(metric::CONVERGENCE).total(), 3);
-    assert!(run.metrics.or_zero(metric::CONVERGENCE.at(Statistic::Max)) < 7.0);
+    assert!(run.metrics.exact(metric::CONVERGENCE.at(Statistic::Max)).is_some_and(|seconds| seconds < 7.0));
 }
 
 #[test]

@@ -5,8 +5,9 @@ use std::fs;
 use rumormill::{Statistic, metric, standard_registry};
 use rumormill_scenario::{Scenario, presets};
 
-use crate::support::{
-    assert_errors, command, error_message, normalized_stdout, output, page_and_run, with_trace,
+use crate::{
+    measured::Simulated,
+    support::{assert_errors, command, error_message, normalized_stdout, output, page_and_run, with_trace},
 };
 
 /// Two writes per second from four nodes.
@@ -27,7 +28,7 @@ fn the_default_duration_covers_the_recovery_and_a_shorter_one_says_so() {
 
     let (page, part) = page_and_run(dir.path(), &format!("{rack} -d 35s"), 0);
     assert!(page.contains("ends 35 s before the last fault does"), "{page}");
-    assert!(whole.metrics.or_zero(peak) > 5.0 * part.metrics.or_zero(peak));
+    assert!(whole.metrics.or_zero(peak) > 5.0 * part.metrics.number(peak).expect("a peak"));
 
     let (page, _) = page_and_run(dir.path(), &format!("{rack} -d 71s"), 0);
     assert!(page.contains("ends 1 s after the last fault"), "{page}");
@@ -92,7 +93,7 @@ fn rows_after_the_window_change_nothing() {
         page_and_run(dir.path(), "run --on sim --trace trace --from 10s -d 10s", 0).1
     });
     assert_eq!(longer.conditions.nodes, 4);
-    assert_eq!(longer.event_hash, plain.event_hash);
+    assert_eq!(longer.event_hash(), plain.event_hash());
 
     let sweep = "run --on sim --trace trace --set phases.measure=5s,15s";
     let message = error_message(&output(with_trace(&steady_writes(20)).path(), sweep));
