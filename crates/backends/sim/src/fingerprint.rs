@@ -13,6 +13,7 @@ impl EventHasher {
         self.add([1, sent.nanos(), pair(from.0, to.0), bytes as u64]);
     }
 
+    #[warn(clippy::wildcard_enum_match_arm, reason = "each new kind of event needs a number")]
     pub(crate) fn event(&mut self, at: Time, node: NodeId, event: &Event) {
         let (kind, subject, counter) = match *event {
             Event::Suspected(member) => (2, member, 0),

@@ -46,6 +46,7 @@ pub trait Protocol: Sized {
     /// nodes act only within `handle_*` calls and don't need one.
     ///
     /// Only the simulator calls this, and only for [`Transport::UdpAndTcp`].
+    #[doc(hidden)]
     fn external_runtime(_config: &Self::Config) -> Option<Arc<dyn ExternalRuntime>> {
         None
     }
