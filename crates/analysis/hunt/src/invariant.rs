@@ -179,7 +179,7 @@ impl Invariant {
             Self::Crashes => "other nodes fail to detect a later crash".to_owned(),
             Self::Agreement if case.age.is_some() => "the cluster stays split for minutes".to_owned(),
             Self::Agreement => "the cluster stays split permanently".to_owned(),
-            Self::Threshold(threshold) => format!("runs fail the threshold {threshold}"),
+            Self::Threshold(threshold) => format!("the threshold {threshold} fails"),
         }
     }
 }
