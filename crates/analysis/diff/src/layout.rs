@@ -322,7 +322,8 @@ impl Finding {
     }
 }
 
-fn rule(diff: &Diff) -> String {
+/// States the rule by which `diff` judged its rows.
+pub(crate) fn rule(diff: &Diff) -> String {
     // The cast drops the rounding error of the multiplication.
     let percent = (diff.min_effect * 100.0) as f32;
     let mut costs = String::new();

@@ -189,6 +189,21 @@ fn a_large_shift_of_all_runs_needs_no_significance_for_steady_metrics() {
 }
 
 #[test]
+fn the_printed_rule_names_the_tolerances_that_apply() {
+    let side = |first_seed, bandwidths: &[f64]| {
+        let mut side = runs(first_seed, bandwidths);
+        side.iter_mut().for_each(|run| run.metrics.set(metric::MEMORY_PER_NODE, 1.0));
+        side
+    };
+    for (min_effect, [any, cost, shift]) in [(None, [5, 50, 25]), (Some(0.3), [30, 50, 30])] {
+        let diff = diff_runs(side(1, &[8.0, 9.0, 10.0]), side(11, &[10.1, 11.0, 20.0]), min_effect);
+        let rule = crate::layout::rule(&diff);
+        assert!(rule.contains(&format!("more than {any}% worse ({cost}% for CPU and memory)")), "{rule}");
+        assert!(rule.contains(&format!("more than {shift}% with every new run")), "{rule}");
+    }
+}
+
+#[test]
 fn one_run_with_a_safety_violation_is_a_regression() {
     for metric in [metric::TWO_LEADERS, metric::CONFLICTING_DECISIONS, metric::DISAPPEARED] {
         let values = Sides { old: [0.0; 3], new: [0.0, 1.0, 0.0] };
@@ -256,9 +271,9 @@ fn two_runs_pass_only_if_they_are_identical_or_meet_a_threshold() {
 }
 
 #[test]
-fn a_selected_metric_missing_from_the_new_side_fails() {
-    let conclusion = |converged_writes| {
-        let sides = Sides { old: 10, new: converged_writes }.map(|count| {
+fn a_selected_metric_fails_unless_the_new_side_has_it() {
+    let conclusion = |old, new| {
+        let sides = Sides { old, new }.map(|count| {
             let mut side = runs(1, &[600.0; 3]);
             for run in &mut side {
                 run.metrics.set(metric::WRITES, 10);
@@ -271,6 +286,7 @@ fn a_selected_metric_missing_from_the_new_side_fails() {
         Comparison::of_results(&sides, &criteria, &Protocols::default()).expect("valid").conclusion
     };
 
-    assert_eq!(conclusion(10), Conclusion::NoRegression);
-    assert_eq!(conclusion(0), Conclusion::Regression);
+    assert_eq!(conclusion(10, 10), Conclusion::NoRegression);
+    assert_eq!(conclusion(10, 0), Conclusion::Regression);
+    assert_eq!(conclusion(0, 0), Conclusion::Regression);
 }

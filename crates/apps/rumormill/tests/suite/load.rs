@@ -288,6 +288,26 @@ fn diff_fails_on_each_kind_of_worse_load_test() {
         save("new", &new);
         assert_eq!(output(dir.path(), "diff out new").status.code(), Some(exit_code), "{new:#?}");
     }
+
+    // A simulated rate may fall by 15%, or by `--min-effect`.
+    let breaking_at = |rate: f64| LoadResult {
+        sustained: rate,
+        highest_passing: rate,
+        lowest_failing: Some(rate + 1.0),
+        ..old.clone()
+    };
+    save("out", &breaking_at(1_000.0));
+    for (rate, option, exit_code) in [
+        (860.0, "", 0),
+        (840.0, "", 1),
+        (940.0, "--min-effect 5%", 1),
+        (510.0, "--min-effect 50%", 0),
+        (2_000.0, "", 0),
+    ] {
+        save("new", &breaking_at(rate));
+        let code = output(dir.path(), &format!("diff out new {option}")).status.code();
+        assert_eq!(code, Some(exit_code), "{rate} {option}");
+    }
 }
 
 #[test]

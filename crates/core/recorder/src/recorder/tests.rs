@@ -6,6 +6,7 @@ mod conflicts;
 mod detection;
 mod eviction;
 mod faults;
+mod outcomes;
 mod restarts;
 mod throughput;
 mod writes;
@@ -19,7 +20,7 @@ use rumormill_results::{AnomalyKind, Run, Verdict};
 use rumormill_scenario::{FaultSettings, PlannedFault, Protocols, RUMORMILL, ScenarioBuilder};
 
 use super::*;
-use crate::{CounterSnapshot, INITIAL_WRITE, RunOutcome, TimedEvent, traffic::Traffic};
+use crate::{CounterSnapshot, INITIAL_WRITE, RunOutcome, TimedEvent, traffic::Traffic, validity::Facts};
 
 type Recorder = super::Recorder<'static>;
 
@@ -139,6 +140,10 @@ fn inspect_generations(
 
 /// The result if the run ends at [`END`] without further events.
 fn result(recorder: &Recorder) -> Run {
+    judged_result(recorder, |_| Verdict::default())
+}
+
+fn judged_result(recorder: &Recorder, judge: fn(&Facts<'_>) -> Verdict) -> Run {
     let snapshot = CounterSnapshot {
         nodes: vec![NodeSnapshot::default(); recorder.truth.generations.nodes()],
         ..CounterSnapshot::default()
@@ -146,7 +151,7 @@ fn result(recorder: &Recorder) -> Run {
     let before = TimedSnapshot { at: ms(1_000), snapshot: snapshot.clone() };
     let outcome = RunOutcome { snapshot: TimedSnapshot { at: END, snapshot }, ..RunOutcome::default() };
     let traffic = Traffic::between(&SCENARIO, &recorder.truth, before, outcome.snapshot.clone());
-    recorder.measure(&outcome, &traffic, |_| Verdict::default())
+    recorder.measure(&outcome, &traffic, judge)
 }
 
 fn near(us: u64, expected_us: u64) -> bool {

@@ -104,3 +104,18 @@ const fn interval(at: Time, measured: &Range<Time>) -> usize {
 fn lowest(counts: &[f64]) -> f64 {
     counts.iter().copied().fold(f64::INFINITY, f64::min)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_phase_of_any_length_fits_into_the_intervals() {
+        for length_ns in [1_000_000_000, 35_000_000_000, 48_000_000_000, 3_600_000_000_047] {
+            let measured = Time(7)..Time(7 + length_ns);
+            let intervals =
+                [Time::ZERO, measured.start, Time(measured.end.0 - 1)].map(|at| interval(at, &measured));
+            assert_eq!(intervals, [0, 0, POINTS - 1], "{length_ns}");
+        }
+    }
+}

@@ -1,11 +1,11 @@
 //! Tests for throughput and backlog detection.
 
 use rumormill_protocol::NodeId;
-use rumormill_results::metric;
+use rumormill_results::{code, metric};
 use rumormill_scenario::FaultKind;
 
 use super::*;
-use crate::RecentWriteStats;
+use crate::{RecentWriteStats, validity::validate};
 
 fn throughput(recorder: &Recorder) -> Run {
     result(recorder)
@@ -56,6 +56,21 @@ fn high_but_steady_latency_is_not_a_backlog() {
     let found = throughput(&steady_workload(|at| at + 6_000));
     assert_eq!(found.metrics.count(metric::BACKLOG_GROWS), 0, "{found:?}");
     assert_eq!(found.details.arrived_fraction, 0.4, "{found:?}");
+}
+
+/// Of the phase's ten seconds of writes, those that are outstanding at its end count, less those at its start.
+#[test]
+fn late_deliveries_are_the_growth_of_the_outstanding_ones() {
+    let warning = |arrival: fn(u64) -> u64| {
+        let warnings = judged_result(&steady_workload(arrival), validate).verdict.warnings;
+        warnings.into_iter().find(|warning| warning.code == code::LATE_DELIVERIES).map(|warning| warning.text)
+    };
+    let is_late_by = |arrival, percent| warning(arrival).is_some_and(|text| text.starts_with(percent));
+
+    assert_eq!(warning(|at| at + 5), None);
+    assert_eq!(warning(|at| at + 900), None);
+    assert!(is_late_by(|at| if at < 7_000 { at + 5 } else { 1_000_000 }, "40%"));
+    assert!(is_late_by(|at| at + 6_000, "50%"));
 }
 
 #[test]
