@@ -53,6 +53,7 @@ impl Edges {
 
         // A delivery is outstanding at an edge if its write was scheduled before it and it hadn't arrived yet. A
         // slow write from the warm-up can be outstanding at both, and then cancels out of the difference.
+        let mut delayed = [0.0; 2];
         let edges = [measured.start, measured.end].into_iter().enumerate();
         for (index, edge) in edges.filter(|&(_, edge)| reach.scheduled_at < edge) {
             self.missing[index] += weight(missing_at(edge));
@@ -61,11 +62,11 @@ impl Edges {
                 // A delivery that was superseded later on was still owed at the edge.
                 let superseded =
                     if reach.was_replaced_by(edge) { count_after(&deliveries.superseded_times) } else { 0 };
-                let delayed = weight(count_after(&deliveries.times) - superseded);
-                self.delayed[index] += delayed;
-                self.variance += delayed * delayed;
+                delayed[index] = weight(count_after(&deliveries.times) - superseded);
+                self.delayed[index] += delayed[index];
             }
         }
+        self.variance += (delayed[1] - delayed[0]).powi(2);
     }
 
     /// The warning for a phase in which the cluster sent `wire_bytes`, if its ends differ too much.
