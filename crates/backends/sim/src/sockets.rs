@@ -109,6 +109,8 @@ enum FlightContent {
     Refusal(ConnectionId),
     /// A message on a persistent connection.
     Message(Connection, BoxedMessage),
+    /// The first segment of a `Message`, retransmitted alone because none of its segments arrived.
+    FirstSegment,
     /// The response to a `Message` on an unknown connection.
     Reset,
     Request(ConnectionId, BoxedMessage),
@@ -133,6 +135,14 @@ struct Transmit {
     bytes: usize,
     /// Number of earlier transmission attempts.
     tries: u32,
+}
+
+impl Transmit {
+    /// Whether this retransmits all of several segments on a persistent connection.
+    const fn has_lost_whole_message(&self) -> bool {
+        let is_whole = self.packets > 1 && self.packets == self.total_packets;
+        matches!(self.content, FlightContent::Message(..)) && self.tries > 0 && is_whole
+    }
 }
 
 impl NodeGeneration for SocketNode {
@@ -286,10 +296,18 @@ impl SimTransport for SocketNode {
             return;
         }
 
+        // It is counted along with the rest of its message.
+        if matches!(flight.content, FlightContent::FirstSegment) {
+            return;
+        }
+
         // A duplicate is a single packet, even if its message has several.
         self.traffic_counters.packets_received += 1;
         let is_new = match &flight.content {
-            FlightContent::Datagram(_) | FlightContent::SynAck(..) | FlightContent::Lost(..) => true,
+            FlightContent::Datagram(_)
+            | FlightContent::SynAck(..)
+            | FlightContent::FirstSegment
+            | FlightContent::Lost(..) => true,
             FlightContent::Syn(connection_id) => return self.accept(now, from, *connection_id),
             FlightContent::Reset => {
                 return self.protocol.handle_connection_event(now, from, ConnectionEvent::Down);
@@ -350,7 +368,11 @@ impl SimTransport for SocketNode {
             self.ready.push(transmit);
         }
         for transmit in std::mem::take(&mut self.ready) {
-            self.send_transmit(now, transmit, outbox);
+            if transmit.has_lost_whole_message() {
+                self.send_first_segment(now, transmit, outbox);
+            } else {
+                self.send_transmit(now, transmit, outbox);
+            }
         }
         outbox.interleave();
     }
@@ -374,6 +396,7 @@ impl SocketNode {
             }
             FlightContent::Syn(_)
             | FlightContent::Refusal(_)
+            | FlightContent::FirstSegment
             | FlightContent::Reset
             | FlightContent::Response(_, None)
             | FlightContent::Lost(..) => {}
@@ -628,23 +651,35 @@ impl SocketNode {
         }
     }
 
+    /// If nothing was acknowledged, TCP retransmits only the first segment (RFC 6298, section 5.4). The others
+    /// follow once that is acknowledged.
+    fn send_first_segment(&mut self, now: Time, transmit: Transmit, outbox: &mut Outbox<'_, SocketFlight>) {
+        let Transmit { to, address_changes, packets, bytes, tries, .. } = transmit;
+        let segment_bytes = bytes / packets;
+        tcp::count_retransmission(&mut self.traffic_counters, segment_bytes);
+
+        let first = SocketFlight::segment(FlightContent::FirstSegment);
+        if outbox.send_over(PacketProtocol::Tcp, to, 1, segment_bytes, first).is_ok() {
+            let rest = Transmit { packets: packets - 1, bytes: bytes - segment_bytes, ..transmit };
+            self.delayed_transmits.push(now + self.timeouts(to).round_trip, rest);
+        } else {
+            let flight =
+                SocketFlight { packets: packets as u32, address_changes, tries, content: transmit.content };
+            self.retransmit(now, to, flight, TrafficVolume::new(packets, bytes));
+        }
+    }
+
     /// Schedules lost segments for retransmission, unless TCP gives up.
     fn retransmit(&mut self, now: Time, to: NodeId, flight: SocketFlight, volume: TrafficVolume) {
         let SocketFlight { packets: total_packets, address_changes, tries, content } = flight;
         let total_packets = total_packets as usize;
-        let mut packets = volume.packets as usize;
-        let mut bytes = volume.bytes as usize;
+        let packets = volume.packets as usize;
+        let bytes = volume.bytes as usize;
 
         let has_timed_out =
             self.is_current(to, &content).map_or(tries >= tcp::MAX_RETRIES, |is_current| !is_current);
         if has_timed_out {
             return;
-        }
-
-        if matches!(content, FlightContent::Message(..)) && packets == total_packets {
-            // If nothing was acknowledged, TCP retransmits only the first segment.
-            bytes /= packets;
-            packets = 1;
         }
 
         let is_handshake = matches!(content, FlightContent::Syn(_) | FlightContent::SynAck(..));
@@ -669,19 +704,48 @@ impl SocketNode {
 mod tests {
     use rumormill_alternatives::{Memberlist, MemberlistConfig};
     use rumormill_net::Uplink;
-    use rumormill_protocol::{PoolConfig, make_nodes};
+    use rumormill_protocol::{AnyMessage, Compressible, PoolConfig, make_nodes};
 
     use super::*;
     use crate::{address, simulated::SendBuffers};
 
-    #[test]
-    fn unsent_segments_are_not_counted_as_traffic() {
-        let network = NetworkConfig { rate_bits_per_second: Some(1_000_000), ..NetworkConfig::default() };
+    /// A message whose content doesn't matter.
+    struct Opaque;
+
+    impl AnyMessage for Opaque {
+        fn sizes(&self) -> MessageSizes {
+            MessageSizes { payload: 0, compressed: 0 }
+        }
+
+        fn message_count(&self) -> usize {
+            1
+        }
+
+        fn compressible(&self) -> Option<Compressible> {
+            None
+        }
+
+        fn encode(&self, _out: &mut Vec<u8>) -> MessageSizes {
+            self.sizes()
+        }
+
+        fn copy(&self) -> BoxedMessage {
+            Box::new(Self)
+        }
+    }
+
+    fn first_node(network: &NetworkConfig) -> SocketNode {
         let address_book = (0..2).map(|node| address(network.ip, NodeId(node))).collect();
         let make = make_nodes::<Memberlist>(MemberlistConfig::default());
         let template =
             Template::new(1, make, address_book, PoolConfig::default(), Duration::ZERO, network.clone());
-        let mut node = SocketNode::new(&template, Generation::first(NodeId(0)), Time::ZERO);
+        SocketNode::new(&template, Generation::first(NodeId(0)), Time::ZERO)
+    }
+
+    #[test]
+    fn unsent_segments_are_not_counted_as_traffic() {
+        let network = NetworkConfig { rate_bits_per_second: Some(1_000_000), ..NetworkConfig::default() };
+        let mut node = first_node(&network);
 
         // The uplink queue holds 256 KiB.
         let response = FlightContent::Response(ConnectionId::new(NodeId(1), 0, 1), None);
@@ -701,5 +765,28 @@ mod tests {
             (departed.tcp_packets, departed.tcp_bytes),
             (traffic_counters.packets, traffic_counters.quic_bytes)
         );
+    }
+
+    /// A receiver can't get a message unless all of its bytes have crossed the network.
+    #[test]
+    fn a_message_that_was_lost_in_an_outage_is_sent_again_in_full() {
+        let network = NetworkConfig::default();
+        let mut node = first_node(&network);
+        let message = FlightContent::Message(Connection::default(), Box::new(Opaque));
+        node.push_segments(Time::ZERO, NodeId(1), message, 10, 10 * tcp::SEGMENT_BYTES);
+
+        // The original and two retransmissions are lost.
+        let mut buffers = SendBuffers::default();
+        let mut attempts = 0;
+        while let Some(now) = node.delayed_transmits.next_at() {
+            let loss = if attempts < 3 { 1.0 } else { 0.0 };
+            let mut uplink = Uplink::new(NetworkConfig { loss, ..network.clone() }, NodeId(0), 1);
+            node.transmit(now, &mut Outbox::new(now, None, &mut uplink, &mut buffers, None));
+            attempts += 1;
+        }
+
+        let arrived: Vec<usize> = buffers.sent.iter().map(|flight| flight.packets).collect();
+        assert_eq!(arrived, [1, 9]);
+        assert_eq!(node.traffic_counters.tcp_packets, 10 + 2 + 10);
     }
 }

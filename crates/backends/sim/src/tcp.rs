@@ -52,10 +52,19 @@ pub(crate) fn count_segments(
     traffic_counters.tcp_overhead_bytes += bytes;
 }
 
+/// Counts a retransmitted segment of `bytes`, all of which are overhead.
+pub(crate) const fn count_retransmission(traffic_counters: &mut TrafficCounters, bytes: usize) {
+    traffic_counters.packets += 1;
+    traffic_counters.quic_bytes += bytes as u64;
+    traffic_counters.tcp_packets += 1;
+    traffic_counters.tcp_bytes += bytes as u64;
+    traffic_counters.tcp_overhead_bytes += bytes as u64;
+}
+
 /// TCP's timeouts between two nodes.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct TcpTimeouts {
-    round_trip: Duration,
+    pub(crate) round_trip: Duration,
 }
 
 impl TcpTimeouts {
