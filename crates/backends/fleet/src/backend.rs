@@ -29,7 +29,9 @@ const DESCRIPTORS_PER_AGENT: u64 = 3;
 /// File descriptors that the coordinator needs for everything else.
 const OWN_DESCRIPTORS: u64 = 24;
 
-/// CPU time for the coordinator to record one write, measured on a 2 GHz Xeon.
+/// The coordinator's CPU time for each second of a node, even an idle one, measured on a 2 GHz Xeon.
+const SECONDS_PER_NODE_SECOND: f64 = 4e-6;
+/// The time to record one write.
 const SECONDS_PER_WRITE: f64 = 4e-6;
 /// The additional time for each delivery of the write.
 const SECONDS_PER_DELIVERY: f64 = 1e-6;
@@ -65,15 +67,28 @@ impl Fleet {
         matches!(self.launcher, Launcher::Ssh { .. })
     }
 
-    /// Checks that this process can record the deliveries of all hosts.
+    /// Checks that this process can record the reports of all hosts.
     fn check_recording(&self, Variant { case, may_overload, .. }: &Variant) -> Result<(), Error> {
-        if self.host.force
-            || *may_overload
-            || case.peak_writes_per_second() <= recordable_writes_per_second(case)
-        {
+        if self.host.force {
             return Ok(());
         }
-        Err(Error::input(recording_limit(case)).hint("lower `--rate`, or pass `--force` to run anyway"))
+
+        let nodes = units::count(case.cluster.nodes as u64);
+        let recordable = recordable_writes_per_second(case);
+        if recordable == 0.0 {
+            return Err(Error::input(format!(
+                "the coordinator can't keep up with {nodes} nodes, even idle ones"
+            ))
+            .hint("lower `--nodes`, or pass `--force` to run anyway"));
+        }
+        if !may_overload && case.peak_writes_per_second() > recordable {
+            let writes = units::significant(recordable);
+            return Err(Error::input(format!(
+                "the coordinator can record at most about {writes} writes/s with {nodes} nodes"
+            ))
+            .hint("lower `--rate`, or pass `--force` to run anyway"));
+        }
+        Ok(())
     }
 
     /// Threads per agent, or 0 to let each agent decide. Local agents split the threads that a single process
@@ -176,18 +191,13 @@ impl Fleet {
     }
 }
 
+/// The write rate that saturates the coordinator's thread, or 0 if idle nodes already do.
 fn recordable_writes_per_second(case: &Case) -> f64 {
+    let nodes = case.cluster.nodes as f64;
+    let spare_cores = (usable_cores().min(1.0) - SECONDS_PER_NODE_SECOND * nodes).max(0.0);
     let delivery_seconds =
         if DeliveryBatch::is_allowed(case) { SECONDS_PER_BATCHED_DELIVERY } else { SECONDS_PER_DELIVERY };
-    usable_cores().min(1.0) / (SECONDS_PER_WRITE + delivery_seconds * case.cluster.nodes as f64)
-}
-
-fn recording_limit(case: &Case) -> String {
-    let writes = units::significant(recordable_writes_per_second(case));
-    format!(
-        "the coordinator can record at most about {writes} writes/s with {} nodes",
-        units::count(case.cluster.nodes as u64)
-    )
+    spare_cores / (SECONDS_PER_WRITE + delivery_seconds * nodes)
 }
 
 impl fmt::Display for Fleet {
