@@ -39,6 +39,7 @@ pub(crate) fn self_signed(node: NodeId) -> Arc<dyn ClientConfig> {
 type Builder = rustls::ConfigBuilder<rustls::ClientConfig, rustls::client::WantsClientCert>;
 
 fn client(finish: impl FnOnce(Builder) -> rustls::ClientConfig) -> Arc<dyn ClientConfig> {
+    #[expect(deprecated, reason = "the nodes use the same provider")]
     let provider = Arc::new(ring::default_provider());
     let builder = rustls::ClientConfig::builder_with_provider(provider.clone())
         .with_protocol_versions(&[&TLS13])

@@ -240,6 +240,7 @@ fn serial_number(node: NodeId) -> SerialNumber {
 
 /// Only one cipher suite and one key exchange, so that all handshakes have the same size.
 fn provider() -> CryptoProvider {
+    #[expect(deprecated, reason = "ring has no post-quantum key exchange, but we measure X25519")]
     let defaults = ring::default_provider();
     CryptoProvider {
         signature_verification_algorithms: caching_verifier(defaults.signature_verification_algorithms),
