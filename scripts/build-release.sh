@@ -10,16 +10,20 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 target=$1 out=$2
 
+scratch=$(mktemp -d)
+trap 'rm -rf "$scratch"' EXIT
+
 build=build
 if [[ $target == *-linux-musl ]]; then
-    tools=$(mktemp -d)
-    trap 'rm -rf "$tools"' EXIT
-    python3 -m venv "$tools"
-    PATH=$tools/bin:$PATH
+    python3 -m venv "$scratch/tools"
+    PATH=$scratch/tools/bin:$PATH
     pip install --quiet cargo-zigbuild==0.24.1 ziglang==0.17.1
     build=zigbuild
 fi
 
 cargo "$build" --locked --package rumormill --profile dist --features iroh --target "$target"
+scripts/licenses/collect.sh "$scratch/archive"
+cp "${CARGO_TARGET_DIR:-target}/$target/dist/rumormill" "$scratch/archive"
+
 mkdir -p "$out"
-tar -czf "$out/rumormill-$target.tar.gz" LICENSE-APACHE LICENSE-MIT -C "${CARGO_TARGET_DIR:-target}/$target/dist" rumormill
+(cd "$scratch/archive" && tar -czf - -- *) >"$out/rumormill-$target.tar.gz"

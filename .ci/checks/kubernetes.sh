@@ -203,7 +203,7 @@ await() {
 # images PROGRAM: imports the rumormill image and the pause image.
 images() {
     local path
-    path=$(sed -n 's/^COPY --from=build [^ ]* //p' "$CONTAINERFILE")
+    path=$(sed -n 's|^COPY --from=build /install/bin/rumormill ||p' "$CONTAINERFILE")
     install -D -m 755 "$1" "rumormill$path"
     # The libraries of this machine stand for those of the base image. A static program has none.
     { ldd "$1" || true; } | sed -n 's|^[^/]*\(/[^ ]*\) (0x.*|\1|p' | xargs --no-run-if-empty cp --dereference --parents --target-directory rumormill

@@ -18,10 +18,10 @@ jobs:
     strategy:
       matrix:
         include:
-          - { runner: ubuntu-latest, target: x86_64-unknown-linux-musl }
-          - { runner: ubuntu-latest, target: aarch64-unknown-linux-musl }
-          - { runner: macos-latest, target: x86_64-apple-darwin }
-          - { runner: macos-latest, target: aarch64-apple-darwin }
+          - { runner: ubuntu-24.04, target: x86_64-unknown-linux-musl }
+          - { runner: ubuntu-24.04, target: aarch64-unknown-linux-musl }
+          - { runner: macos-15, target: x86_64-apple-darwin }
+          - { runner: macos-15, target: aarch64-apple-darwin }
     runs-on: ${{ matrix.runner }}
     timeout-minutes: 60
     env:
@@ -41,7 +41,7 @@ jobs:
   release:
     if: github.ref_type == 'tag'
     needs: [checks, build]
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: 20
     permissions:
       contents: write
@@ -68,8 +68,10 @@ jobs:
           # The released program replaces the stage "build" of the Containerfile.
           for names in amd64:x86_64 arm64:aarch64; do
             platform=${names%:*}
-            mkdir -p "$platform/install/bin"
-            tar -xzf "files/rumormill-${names#*:}-unknown-linux-musl.tar.gz" -C "$platform/install/bin" rumormill
+            archive=files/rumormill-${names#*:}-unknown-linux-musl.tar.gz
+            mkdir -p "$platform/install/bin" "$platform/install/licenses"
+            tar -xzf "$archive" -C "$platform/install/bin" rumormill
+            tar -xzf "$archive" -C "$platform/install/licenses" --exclude rumormill
             docker buildx build --file crates/backends/fleet/Containerfile \
               --platform "linux/$platform" --build-context "build=$platform" \
               --tag "$image-$platform" --push .
