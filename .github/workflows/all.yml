@@ -22,14 +22,14 @@ jobs:
       matrix:
         include:
           - steps: long-tests planted-bugs campaign programs
-          - steps: iroh no-programs
+          - steps: iroh no-programs fuzzers
           - steps: node node-faults watch prometheus
           - steps: libraries league
           - steps: hosts slurm
           # Parts of these report that they did not run, on a busy machine or without cgroup v1.
           - steps: action kubernetes
             require: none
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: 90
     steps:
       - uses: actions/checkout@v7
@@ -42,8 +42,19 @@ jobs:
           # The hashes of the league need this version.
           go-version: 1.26.8
           cache: false
+      - uses: ./.github/actions/micromamba
       - name: Allow the user namespaces that the tests create
         run: sudo sysctl --ignore kernel.apparmor_restrict_unprivileged_userns=0
       - run: .ci/run ${{ matrix.steps }}
         env:
           RUMORMILL_CI_REQUIRE: ${{ matrix.require || 'all' }}
+
+  # Not a step of .ci/run, because the database needs the internet and changes without a commit.
+  advisories:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    steps:
+      - uses: actions/checkout@v7
+      - uses: EmbarkStudios/cargo-deny-action@v2
+        with:
+          command: check advisories

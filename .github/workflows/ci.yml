@@ -3,12 +3,17 @@ name: ci
 
 on:
   push:
-    branches: ["**"]
+    branches: [main]
   pull_request:
   workflow_call:
 
 permissions:
   contents: read
+
+# A push to a pull request cancels its previous run. Every other run has a group of its own.
+concurrency:
+  group: ci-${{ github.event.pull_request.number || github.run_id }}
+  cancel-in-progress: true
 
 jobs:
   # Steps that need the same build share a job.
@@ -21,13 +26,14 @@ jobs:
           - steps: format lints structure workflows rustdoc book
           - steps: tests slow-tests results guides
           - steps: report ssh benchmarks
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v7
       - uses: ./.github/actions/rust
         with:
           cache-key: ${{ matrix.steps }}
+      - uses: ./.github/actions/micromamba
       - name: Allow the user namespaces that the tests create
         run: sudo sysctl --ignore kernel.apparmor_restrict_unprivileged_userns=0
       - run: .ci/run ${{ matrix.steps }}
@@ -36,7 +42,7 @@ jobs:
 
   # The two commands from README.md.
   macos:
-    runs-on: macos-latest
+    runs-on: macos-15
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v7
@@ -46,7 +52,7 @@ jobs:
 
   # The oldest Rust that README.md names. The feature iroh needs a newer one.
   oldest-rust:
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: 20
     steps:
       - uses: actions/checkout@v7

@@ -16,7 +16,7 @@ concurrency:
 
 jobs:
   settings:
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: 5
     outputs:
       source: ${{ steps.pages.outputs.source }}
@@ -37,13 +37,14 @@ jobs:
   publish:
     needs: settings
     if: needs.settings.outputs.source == 'workflow'
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: 30
     environment:
       name: github-pages
       url: ${{ steps.publish.outputs.page_url }}
     steps:
       - uses: actions/checkout@v7
+      - uses: ./.github/actions/micromamba
       - run: .ci/run book
       - uses: actions/upload-pages-artifact@v5
         with:
