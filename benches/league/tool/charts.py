@@ -108,14 +108,14 @@ def row(point, runs, resolved):
             values[name].append(value / 1e6 if scenarios.METRICS[name] == "us" else value)
 
     loss = runs[0].loss
-    # rumormill draws a ring around a row without node settings, so the default needs no label.
-    label = "" if point.setting == DEFAULT else point.setting
+    # rumormill draws a ring around a row without node settings. It would only label those of a sweep.
+    settings = [] if point.setting == DEFAULT else [f"node.setting={point.setting}"]
     return {
         "variant": point.entry.name,
-        "point": {"network.loss": loss, "node.setting": label},
+        "point": {"network.loss": loss},
         "status": "FAIL" if any(run.metrics.get(name) for run in runs for name in MUST_BE_ZERO) else "PASS",
         "warnings": sorted({code for run in runs for code in run.warnings}),
-        "conditions": conditions(resolved, loss) | {"settings": [f"node.setting={label}"] if label else []},
+        "conditions": conditions(resolved, loss) | {"settings": settings},
         "samples": {"runs": len(runs)},
         "metrics": {name: statistics.mean(numbers) for name, numbers in values.items()},
         "stddev": {name: statistics.stdev(numbers) for name, numbers in values.items() if len(numbers) > 1},

@@ -2,6 +2,7 @@
 
 use itertools::Itertools;
 use rumormill_results::{Better, Metric, Parameter, Row, Status, Summary, Threshold};
+use rumormill_scenario::Setting;
 
 use super::{
     Axis, Chart, Drawing, colors, group_by,
@@ -57,7 +58,7 @@ pub(crate) fn trade_off<'a>(summary: &Summary, metrics: [Metric; 2]) -> Drawing<
 pub(super) fn pareto_fronts<'a>(summary: &Summary, metrics: [Metric; 2]) -> Vec<Drawing<'a>> {
     let parameters = summary.parameters();
     let is_only = parameters.len() == 1 && !summary.has_variants();
-    let is_tunable = parameters.iter().any(Parameter::is_node_setting);
+    let is_tunable = parameters.iter().any(Parameter::is_node_setting) || has_several_configurations(summary);
     let has_order = is_tunable && metrics.iter().all(|metric| metric.better != Better::Neither);
     let (settings, conditions): (Vec<_>, Vec<_>) =
         parameters.into_iter().partition(|parameter| is_only || parameter.is_node_setting());
@@ -86,8 +87,7 @@ pub(super) fn pareto_fronts<'a>(summary: &Summary, metrics: [Metric; 2]) -> Vec<
             let marks = rows.iter().filter_map(|(row, _)| {
                 let is_beaten = has_order && rows.iter().any(|(other, _)| dominates(other, row, metrics));
                 let is_faded = is_beaten || costs(row, metrics).is_none();
-                let has_ring = has_order
-                    && !row.cluster()?.settings.iter().any(|setting| setting.key.starts_with("node."));
+                let has_ring = has_order && node_settings(row).next().is_none();
                 Some(Mark { label: values(row, &settings), is_faded, has_ring, ..mark(row, metrics)? })
             });
             let (first, color) = rows[0];
@@ -101,6 +101,17 @@ pub(super) fn pareto_fronts<'a>(summary: &Summary, metrics: [Metric; 2]) -> Vec<
         drawings.push(plot.drawing());
     }
     drawings
+}
+
+/// Whether the rows of a variant differ in their node settings. Combined results can do so without a sweep.
+fn has_several_configurations(summary: &Summary) -> bool {
+    let variants = group_by(&summary.rows, |row| row.variant.as_str());
+    variants.iter().any(|(_, rows)| !rows.iter().map(|row| node_settings(row).collect_vec()).all_equal())
+}
+
+fn node_settings(row: &Row) -> impl Iterator<Item = &Setting> {
+    let settings = row.cluster().into_iter().flat_map(|cluster| &cluster.settings);
+    settings.filter(|setting| setting.key.starts_with("node."))
 }
 
 /// A chart whose axes fit all rows and thresholds.
