@@ -14,16 +14,18 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 # Name, minutes, description. The name is that of a function, and of a directory in bench-results/.
 RESULTS="
 compare 1 the default comparison and its recording (needs pyte)
+compare-sim 1 the same in the simulator
 partition 1 examples/partition.toml and the screenshot of its report (needs chromium and fonts-inter)
-compare-10000 6 the README's comparison at 10,000 nodes, and its picture (needs chromium and fonts-inter)
-classic 5 10,000 nodes that send their full state to one or three peers per second
-failures 2 the sync strategies in a calm cluster, with crashes, in a rolling restart and under churn
+compare-10000 4 the README's comparison at 10,000 nodes, and its picture (needs chromium and fonts-inter)
+classic 2 10,000 nodes that send their full state to one or three peers per second
+failures 10 the sync strategies in a calm cluster, with crashes, in a rolling restart and under churn
 sizes 3 the sync strategies from 10 to 1,000 nodes, at a fixed rate per cluster and per node
 rates 2 the sync strategies by write rate and state size
 regions 1 the sync strategies across six AWS regions
-compression 6 full state and digests with and without zstd, from 100 to 10,000 nodes
+compression 3 full state and digests with and without zstd, from 100 to 10,000 nodes
+zstd-cpu 1 the CPU time of 100 real nodes with and without zstd
 optimizations 1 what zstd, digests, deltas, the dictionary and patches each save
-strategies 10 version vectors, hash trees and IBLTs by cluster size and by write rate
+strategies 3 version vectors, hash trees and IBLTs by cluster size and by write rate
 node-cost 3 bandwidth, CPU and memory of 20 standalone nodes (needs network namespaces)
 intervals 1 the periodic strategies by sync interval
 detection 2 detection latency and false positives vs. loss, 1,000 nodes
@@ -31,7 +33,7 @@ epidemics 1 rounds of push and push-pull with three kinds of calls
 papers 6 the published experiments in examples/papers (needs the iroh feature)
 backends 3 the same scenario in virtual time and on real nodes
 real-10000 6 10,000 real nodes with delta sync (needs 10,100 open files)
-real-10000-per-node 4 the same for 10 s, with one write per node per minute (needs 5 GB of memory)
+real-10000-per-node 4 the same for 10 s, with one write per node per minute (needs 4 GB of memory)
 sim-10000 4 the default comparison with 10,000 simulated nodes
 sim-100000 8 100,000 simulated nodes with delta and delta-tree (needs 5 GB of memory)
 hosts-10000 3 10,000 idle nodes on four test hosts vs. the simulation (needs root and sshd)
@@ -39,7 +41,8 @@ hosts-writes 2 the default workload and crashes on four test hosts vs. the simul
 hosts-compare 7 compare with 40 nodes on four test hosts vs. one process (needs root and sshd)
 cassandra 1 simulated Cassandra nodes
 cassandra-real 9 real Cassandra nodes (needs scripts/install-cassandra.sh, and 7 GB of memory)
-real-load 4 a load test of 100 real nodes
+load 3 load tests of full-state and delta gossip on 10 Mbit/s links
+real-load 15 three load tests of 100 real nodes with each of two kinds of values
 machine-limit 30 real nodes vs. the floor benchmark
 criterion 16 all criterion benchmarks, with their default measurement times
 library 3 simulated and real memberlist (needs Go and golang-github-hashicorp-memberlist-dev)
@@ -87,6 +90,11 @@ compare() {
     (cd "$scratch" && "$recorder" "$RUMORMILL" compare ${quick:+--nodes 10} >recording.svg)
     mv "$scratch/recording.svg" "$images/demo.svg"
     save_from "$scratch"/runs/*-compare summary.json scenario.toml 'histograms/*.hlog'
+}
+
+compare_sim() {
+    run compare --on sim ${quick:+--nodes 10}
+    save summary.json scenario.toml
 }
 
 partition() {
@@ -149,6 +157,12 @@ compression() {
     local nodes=100,1k,10k
     [[ -z $quick ]] || nodes=20
     run compare --on sim --nodes "$nodes" --sync full,digest,delta --set node.compression=zstd,none \
+        --set phases.crash_round=false
+    save summary.json scenario.toml
+}
+
+zstd_cpu() {
+    run compare --sync full,digest,delta --set node.compression=zstd,none ${quick:+--nodes 10} \
         --set phases.crash_round=false
     save summary.json scenario.toml
 }
@@ -308,9 +322,22 @@ cassandra_with() {
     done
 }
 
+# CI replays the steps at the initial rate, which are cheap.
+load() {
+    run load --nodes 10 --on sim --sync full,delta ${quick:+--max-rate 10}
+    [[ -n $quick ]] || rm -rf "$directory"
+    save summary.json '*-writes_per_second=10-r1/result.json'
+}
+
+# The two kinds take turns, so that a slow spell of the machine doesn't affect only one.
 real_load() {
-    run load --nodes 100 ${quick:+--max-rate 10}
-    save summary.json scenario.toml
+    local home=$directory number
+    for number in 1 2 3; do
+        run load --nodes 100 ${quick:+--max-rate 10}
+        directory=$home/random-$number save summary.json scenario.toml
+        run load --nodes 100 --values json --value-size 128B ${quick:+--max-rate 10}
+        directory=$home/json-$number save summary.json scenario.toml
+    done
 }
 
 machine_limit() {

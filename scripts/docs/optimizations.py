@@ -1,6 +1,6 @@
 """The chart and the tables of docs/results/optimizations.md, for scripts/docs/update-docs.py."""
 
-from result_tables import bandwidth, summary_rows, table, versus
+from result_tables import bandwidth, duration, summary_rows, table, versus
 
 WORKLOADS = {"default": "128 B records, replaced", "changes": "1 kB records, 5% changed"}
 # The label, strategy, compression and patches of each step.
@@ -65,6 +65,14 @@ def zstd_savings(part, *variants):
     return table([f"{part.capitalize()} sent per node", "Uncompressed", "With zstd", "Difference"], rows)
 
 
+def zstd_cpu():
+    used = {}
+    for row in summary_rows("zstd-cpu"):
+        used.setdefault(row["variant"], {})[row["point"]["node.compression"]] = row["metrics"]["cpu-per-node"]
+    rows = [versus(f"`{variant}`", duration, pair["none"], pair["zstd"]) for variant, pair in used.items()]
+    return table(["CPU time per node and second", "Uncompressed", "With zstd", "Difference"], rows)
+
+
 def patches_with_deletes():
     sent = {}
     for row in summary_rows("optimizations/deletes"):
@@ -118,4 +126,9 @@ def chart():
     return "\n".join([head, '<rect width="100%" height="100%" fill="white"/>', *shapes, "</svg>\n"])
 
 
-TABLES = {"optimizations": steps, "zstd-savings": zstd_savings, "patches-with-deletes": patches_with_deletes}
+TABLES = {
+    "optimizations": steps,
+    "zstd-savings": zstd_savings,
+    "zstd-cpu": zstd_cpu,
+    "patches-with-deletes": patches_with_deletes,
+}

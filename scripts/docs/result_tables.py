@@ -161,8 +161,11 @@ def figure(result, variant, metric):
     return show(variant_row(result, variant)["metrics"][metric])
 
 
-def ratio(result):
-    return f"{significant(variant_row(result, 'full')['relative'])}×"
+def crash_cost(variant):
+    """The additional bytes that a node sends in the measured phase if ten others crash."""
+    calm, crash = (variant_row(f"failures/{scenario}", variant) for scenario in ("calm", "crash"))
+    added = crash["metrics"]["bandwidth-mean"] - calm["metrics"]["bandwidth-mean"]
+    return f"{added * crash['conditions']['measured_seconds'] / 1e3:.0f} kB"
 
 
 def classic():
@@ -365,31 +368,41 @@ def lifeguard():
     return table(["`node.lifeguard`", "False positives", "At healthy nodes", "Messages", "Bytes"], rows)
 
 
-def load():
-    result = read_valid("real-load")
-    [variant] = result["load"]
-    rate, highest = variant["sustained"], variant["highest-passing"]
-    if not variant["confirmed"]:
-        raise ValueError("bench-results/real-load has no confirmed rate")
+def real_load_tests(values):
+    tests = [test for number in (1, 2, 3) for test in read_valid(f"real-load/{values}-{number}")["load"]]
+    if not all(test["confirmed"] for test in tests):
+        raise ValueError(f"a test of {values} values in bench-results/real-load has no confirmed rate")
+    return tests
 
-    step = result["rows"][variant["row"]]
-    nodes = step["conditions"]["nodes"]
-    bound = "≥ " if variant["limited_by"] in ("machine", "coordinator", "generator", "none") else ""
-    cells = [
-        f"{round(variant['peak_deliveries_per_cpu'], -3):,.0f}",
-        f"{bound}{rate:,.0f} writes/s ({rate_per_node(rate, nodes)})",
-        f"{highest:,.0f} writes/s",
-        duration(step["metrics"]["convergence-p99"]),
-        variant["limited_by"],
-    ]
+
+def median_and_range(tests, key, unit=""):
+    lowest, median, highest = (
+        f"{float(f'{number:.3g}'):,.0f}" for number in sorted(test[key] for test in tests)
+    )
+    return f"{median}{unit} ({lowest} to {highest})"
+
+
+def highest_passing(values):
+    return median_and_range(real_load_tests(values), "highest-passing", " writes/s")
+
+
+def real_load():
+    rows = []
+    for values, label in {"json": "128 B JSON", "random": "1 kB random"}.items():
+        tests = real_load_tests(values)
+        rates = (
+            median_and_range(tests, key)
+            for key in ("highest-passing", "sustained", "peak_deliveries_per_cpu")
+        )
+        rows.append([label, *rates, ", ".join(sorted({test["limited_by"] for test in tests}))])
     head = [
-        "Peak deliveries per CPU-second",
-        "Sustained rate",
+        "Values",
         "Highest passing step",
-        "p99 convergence",
+        "Sustained rate",
+        "Peak deliveries per CPU-second",
         "Bottleneck",
     ]
-    return table(head, [cells])
+    return table(head, rows)
 
 
 def machine_limit():
@@ -429,8 +442,8 @@ def criterion():
 TABLES = {
     function.__name__.replace("_", "-"): function
     for function in (
-        backends, backends_10000, capacity, cassandra, classic, criterion, detection, epidemics, failures,
-        figure, hosts, hosts_writes, intervals, lifeguard, lifeguard_ratio, load, machine_limit, memberlist,
-        memberlist_false_positives, papers, ratio, ratios, serf, sizes,
+        backends, backends_10000, capacity, cassandra, classic, crash_cost, criterion, detection, epidemics,
+        failures, figure, highest_passing, hosts, hosts_writes, intervals, lifeguard, lifeguard_ratio,
+        machine_limit, memberlist, memberlist_false_positives, papers, ratios, real_load, serf, sizes,
     )
 }  # fmt: skip

@@ -33,6 +33,7 @@ PLOTS = {
     "sizes": "Bandwidth vs. cluster size",
     "strategies/sizes": "Bandwidth vs. cluster size",
     "strategies/rates": "Bandwidth vs. write rate",
+    "load": "Load test of full-state and delta gossip on 10 Mbit/s links",
 }
 HTML_REPORTS = ["compare-10000", "real-10000-per-node"]
 MARKERS = re.compile(r"(<!-- generated: (.+?) -->\n?).*?(<!-- end -->)", re.S)
@@ -59,9 +60,10 @@ def output(result):
 
 def plot(result, title):
     summary = result_tables.all_sizes() if result == "sizes" else result_tables.read_valid(result)
+    metric = [] if result == "load" else ["--metric=bandwidth"]
     with tempfile.TemporaryDirectory() as home:
         pathlib.Path(home, "summary.json").write_text(json.dumps(summary))
-        rumormill(home, "report", ".", "--plot=plot.svg", "--metric=bandwidth", "--title", title)
+        rumormill(home, "report", ".", "--plot=plot.svg", *metric, "--title", title)
         return pathlib.Path(home, "plot.svg").read_text()
 
 
