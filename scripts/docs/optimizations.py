@@ -70,7 +70,7 @@ def zstd_cpu():
     for row in summary_rows("zstd-cpu"):
         used.setdefault(row["variant"], {})[row["point"]["node.compression"]] = row["metrics"]["cpu-per-node"]
     rows = [versus(f"`{variant}`", duration, pair["none"], pair["zstd"]) for variant, pair in used.items()]
-    return table(["CPU time per node and second", "Uncompressed", "With zstd", "Difference"], rows)
+    return table(["CPU time per node per second", "Uncompressed", "With zstd", "Difference"], rows)
 
 
 def patches_with_deletes():
