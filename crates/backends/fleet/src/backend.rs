@@ -10,7 +10,7 @@ use rumormill_coordinator::{
 };
 use rumormill_local::{Capacity, HostCapacityCheck, SpareSockets, check_processes, threads};
 use rumormill_protocol::{Error, ErrorKind};
-use rumormill_results::{Run, units};
+use rumormill_results::{Run, format, units};
 use rumormill_scenario::Case;
 
 use crate::{
@@ -82,9 +82,9 @@ impl Fleet {
             .hint("lower `--nodes`, or pass `--force` to run anyway"));
         }
         if !may_overload && case.peak_writes_per_second() > recordable {
-            let writes = units::significant(recordable);
+            let rate = format::writes_per_second(recordable);
             return Err(Error::input(format!(
-                "the coordinator can record at most about {writes} writes/s with {nodes} nodes"
+                "the coordinator can record at most about {rate} with {nodes} nodes"
             ))
             .hint("lower `--rate`, or pass `--force` to run anyway"));
         }

@@ -22,7 +22,7 @@ use crate::{
     common::{Json, Warnings},
     measured::Measured,
     process::{ChildGuard, clean_command, is_running, parse_pid},
-    support::{self, assert_errors, binary, error_message, report_skipped},
+    support::{self, assert_errors, binary, report_skipped},
 };
 
 /// Timeout for the next line of output, generous because the machine may be busy.
@@ -326,11 +326,29 @@ fn invalid_fleet_options_are_rejected() {
             ("load --engine slurm", "--agents"),
         ],
     );
+}
 
-    // Not in the snapshot, because capacity estimates may depend on the machine.
+/// The limits come from the hosts guide. They aren't in a snapshot, because a CPU quota lowers them.
+#[test]
+fn a_run_that_the_coordinator_cannot_record_is_refused() {
     let dir = tempfile::tempdir().expect("a temporary directory");
-    let message = error_message(&support::output(dir.path(), "run --hosts a,b --nodes 10k --rate 10k"));
-    assert!(message.contains("coordinator"), "{message}");
+    let dry_run = |options| support::output(dir.path(), &format!("run --hosts h[1-100] --dry-run {options}"));
+
+    for (options, reason) in [
+        ("--nodes 10k --rate 2k", "the coordinator can record at most"),
+        // The deliveries alone would leave room for 110 writes/s.
+        ("--nodes 100k --rate 90", "the coordinator can record at most"),
+        ("--nodes 260k --preset idle", "even idle ones"),
+    ] {
+        let output = dry_run(options);
+        let errors = String::from_utf8_lossy(&output.stderr);
+        assert_eq!(output.status.code(), Some(2), "{options}");
+        assert!(errors.contains(reason), "{options}: {errors}");
+    }
+
+    for options in ["--nodes 10k --rate 10", "--nodes 260k --preset idle --force"] {
+        assert!(dry_run(options).status.success(), "{options}");
+    }
 }
 
 /// `RLIMIT_NPROC` counts all of a user's processes and doesn't apply to root, so root switches to an unused
