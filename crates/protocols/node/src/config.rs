@@ -40,7 +40,7 @@ pub struct Config {
     pub rotate_every: Duration,
     /// Maximum number of children in the broadcast tree. The root has no parent, so it accepts one more.
     pub children: usize,
-    /// Minimum interval between write batches on a tree link, after a short initial burst.
+    /// Mean interval between write batches on a tree link, after a short initial burst.
     pub batch_interval: Duration,
     /// How long nodes retain a member and its keys after it leaves gracefully.
     pub expire_after: Duration,

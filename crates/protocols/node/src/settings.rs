@@ -88,7 +88,7 @@ pub struct NodeSettings {
     #[default(3)]
     #[serde(with = "Integer::<2, 64>")]
     pub children: usize,
-    /// Interval between write batches on a broadcast tree link under load. The first writes after an idle
+    /// Mean interval between write batches on a broadcast tree link under load. The first writes after an idle
     /// period are sent immediately.
     #[default(Duration::from_millis(20))]
     #[serde(with = "Span::<0, SECOND>")]

@@ -60,6 +60,20 @@ fn full_state_bandwidth_is_proportional_to_the_fanout() {
     }
 }
 
+/// The tree is first rebuilt after 20 to 30 s.
+#[test]
+#[ignore = "slow: simulates a minute of heavy writes"]
+fn a_busy_tree_is_no_faster_in_a_short_run_than_in_a_long_one() {
+    let scenario = "cluster.nodes = 100\nworkload.writes_per_second = 150\nnetwork.latency = '1ms'";
+    let median = |duration| {
+        let command = format!("run --sync delta-tree --fidelity message --duration {duration}");
+        measure(scenario, &command)[0].number(metric::CONVERGENCE)
+    };
+
+    let (short, long) = (median("5s"), median("60s"));
+    assert!((0.9..1.1).contains(&(short / long)), "{short} s vs. {long} s");
+}
+
 #[test]
 fn a_full_sync_costs_one_round_of_full_state() {
     let scenario =

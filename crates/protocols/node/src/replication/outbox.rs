@@ -304,7 +304,9 @@ impl Replica {
                     self.next_batch = earliest([self.next_batch, Some(ready_at)]);
                     return;
                 }
-                outbox.batches.spend(cx.now, interval);
+                let is_last_token = ready_at + interval > cx.now;
+                let cost = if is_last_token { jittered_batch_interval(cx) } else { interval };
+                outbox.batches.spend(cx.now, cost);
                 outbox.batch_at = Some(cx.now);
             }
 
@@ -322,6 +324,15 @@ impl Replica {
     fn outbox(&mut self, peer: NodeId) -> &mut Outbox {
         self.outboxes.get_or_insert_default(peer)
     }
+}
+
+/// The batch interval ± 25%, which is the same for all links that send now, so that they can share a timer.
+///
+/// All links start batching with the same write. Without jitter they would stay in lockstep until the tree
+/// changes, and a short run would show less than half the latency of a long one.
+fn jittered_batch_interval(cx: &Context) -> Duration {
+    let fraction = mix2(cx.now.nanos(), u64::from(cx.start.me.0)) as f64 / u64::MAX as f64;
+    cx.config.batch_interval.mul_f64(0.75 + 0.5 * fraction)
 }
 
 /// Requests a flow ack if one is due.
