@@ -37,6 +37,8 @@ const SECONDS_PER_WRITE: f64 = 4e-6;
 const SECONDS_PER_DELIVERY: f64 = 1e-6;
 /// The same for a batched delivery, scaled by the speedup in `cargo bench --bench coordinator`.
 const SECONDS_PER_BATCHED_DELIVERY: f64 = 9e-8;
+/// With less headroom than this, the nodes alone saturate the coordinator.
+const MIN_RECORDABLE_WRITES_PER_SECOND: f64 = 0.01;
 
 /// The `fleet` backend, which distributes the nodes across agents.
 #[derive(Clone, Debug)]
@@ -75,7 +77,7 @@ impl Fleet {
 
         let nodes = units::count(case.cluster.nodes as u64);
         let recordable = recordable_writes_per_second(case);
-        if recordable == 0.0 {
+        if recordable < MIN_RECORDABLE_WRITES_PER_SECOND {
             return Err(Error::input(format!(
                 "the coordinator can't keep up with {nodes} nodes, even idle ones"
             ))

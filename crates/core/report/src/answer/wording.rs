@@ -30,7 +30,7 @@ impl Answer<'_> {
         }
         sentences.extend(self.caveats());
         sentences.extend(self.supplement.as_ref().and_then(|own| supplements::sentence(self.summary, own)));
-        sentences.extend(self.troubles.iter().map(|trouble| problems::trouble(self.summary, trouble)));
+        sentences.extend(problems::troubles(self.summary, &self.troubles));
         sentences.join(". ")
     }
 

@@ -102,3 +102,20 @@ fn a_trend_that_turns_around_names_its_extremes() {
         "Bandwidth falls from 500 B/s to 100 B/s as fanout grows from 1 to 2. With fanout 3, bandwidth is 490 B/s"
     );
 }
+
+#[test]
+fn a_lesser_problem_is_not_counted_as_if_the_worst_rows_were_free_of_it() {
+    let runs =
+        [(1, "1s", 1), (1, "2s", 1), (2, "1s", 0), (2, "2s", 0)].map(|(fanout, interval, undelivered)| {
+            let point = format!("node.fanout={fanout}, node.sync_interval={interval}");
+            writing("delta", 500.0).at(&point).with(|run| {
+                run.metrics.set(metric::UNDELIVERED, undelivered);
+                run.metrics.set(metric::FALSE_POSITIVES, 5);
+            })
+        });
+
+    let title = title(&report(&runs));
+    let troubles =
+        "2 of the 4 rows failed to deliver 2 writes in all. Another 2 rows had 10 false positives in all";
+    assert!(title.ends_with(troubles), "{title}");
+}

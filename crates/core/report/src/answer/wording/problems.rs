@@ -121,9 +121,13 @@ pub(super) fn other_failures(summary: &Summary) -> Option<String> {
     }
 }
 
-pub(super) fn trouble(summary: &Summary, &Trouble { metric, ref rows }: &Trouble<'_>) -> String {
+pub(super) fn troubles(summary: &Summary, troubles: &[Trouble<'_>]) -> Vec<String> {
+    troubles.iter().enumerate().map(|(index, one)| trouble(summary, one, index > 0)).collect()
+}
+
+fn trouble(summary: &Summary, &Trouble { metric, ref rows }: &Trouble<'_>, follows_worse: bool) -> String {
     let is_whole = summary.rows.len() == 1;
-    let who = if is_whole { "The cluster".to_owned() } else { names(summary, rows) };
+    let who = if is_whole { "The cluster".to_owned() } else { names(summary, rows, follows_worse) };
     let total: f64 = rows.iter().map(|row| row.metrics.or_zero(metric)).sum();
     let writes = pluralize(total as u64, "write", "writes");
     let scope = match rows[..] {
@@ -154,13 +158,15 @@ pub(super) fn trouble(summary: &Summary, &Trouble { metric, ref rows }: &Trouble
     }
 }
 
-fn names(summary: &Summary, rows: &[&Row]) -> String {
+fn names(summary: &Summary, rows: &[&Row], follows_worse: bool) -> String {
     let variants = rows.iter().map(|row| row.variant.clone()).unique().collect_vec();
     let all_of_variants = summary.rows.iter().filter(|row| variants.contains(&row.variant)).count();
     match rows.len() {
         _ if summary.is_load_test() => format!("In the steps that passed, {}", list(&variants)),
         count if count == summary.rows.len() && count > 2 => format!("The {count} rows"),
         count if count == all_of_variants => list(&variants),
+        // Rows with a worse problem may have this one too, so the count isn't one out of all rows.
+        count @ 2.. if summary.parameters().len() > 1 && follows_worse => format!("Another {count} rows"),
         // Each of their names is a list already.
         count @ 2.. if summary.parameters().len() > 1 => {
             format!("{count} of the {} rows", summary.rows.len())
