@@ -13,12 +13,14 @@ target=$1 out=$2
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT
 
+mkdir "$scratch/archive"
 build=build
 if [[ $target == *-linux-musl ]]; then
     python3 -m venv "$scratch/tools"
     PATH=$scratch/tools/bin:$PATH
     pip install --quiet cargo-zigbuild==0.24.1 ziglang==0.17.1
     build=zigbuild
+    cp "$scratch"/tools/lib/python*/site-packages/ziglang/lib/libc/musl/COPYRIGHT "$scratch/archive/COPYRIGHT-MUSL"
 fi
 
 cargo "$build" --locked --package rumormill --profile dist --features iroh --target "$target"
