@@ -189,8 +189,9 @@ def slurm(args):
         variant = Run(args, idle, prefix=prefix).measured()
         given = {agent["environment"]["cores"] for agent in variant["details"]["fleet"]["agents"]}
         expect(given == {cores}, f"{prefix} gave the agents {given} cores instead of {cores}")
-        has_warning = any(warning["code"] == "shared-host" for warning in variant["warnings"])
-        expect(has_warning == (cores < os.cpu_count()), f"wrong verdict for {prefix}: {variant['warnings']}")
+        caveats = variant["conditions"].get("caveats", [])
+        is_shared = any("of the host's" in caveat for caveat in caveats)
+        expect(is_shared == (cores < os.cpu_count()), f"wrong caveats for {prefix}: {caveats}")
 
 
 def demo(args, engine):
