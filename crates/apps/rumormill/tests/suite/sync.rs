@@ -70,7 +70,8 @@ fn a_busy_tree_is_no_faster_in_a_short_run_than_in_a_long_one() {
         measure(scenario, &command)[0].number(metric::CONVERGENCE)
     };
 
-    let (short, long) = (median("5s"), median("60s"));
+    let short = median("5s");
+    let long = median("60s");
     assert!((0.9..1.1).contains(&(short / long)), "{short} s vs. {long} s");
 }
 
