@@ -80,7 +80,9 @@ fn all_outputs_of_a_load_test_agree() {
         // These warnings don't depend on the write rate.
         let plain = run(&scenario.with("workload.writes_per_second = 4; phases.measure = '3s'"))?.summary();
         for code in ["short-probe-timeout", "no-congestion-control"] {
-            prop_assert!(load.warns(code) || !plain.warns(code), "{code} is missing");
+            // A load test's larger state can fill the link, and that warning replaces the one about probes.
+            let is_replaced = code == "short-probe-timeout" && load.warns("link-full");
+            prop_assert!(load.warns(code) || is_replaced || !plain.warns(code), "{code} is missing");
         }
         for test in load.load_tests().iter().filter(|test| test.sustained != 0.0) {
             let row = &load.rows[test.row.expect("a reported step")];
