@@ -215,6 +215,8 @@ fn describe(step: &LoadStep, run: &Run) -> String {
     let p99 = p99.map(|p99| format!(", p99 {}", p99.show(Unit::Seconds))).unwrap_or_default();
     let outcome = match step.purpose {
         StepPurpose::Discarded => "invalid",
+        // The thresholds don't apply to such a step, so it hasn't necessarily met them.
+        StepPurpose::LightLoad if step.has_passed() => "calibration",
         _ if step.has_passed() => "pass",
         _ => "fail",
     };

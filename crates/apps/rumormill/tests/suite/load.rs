@@ -608,6 +608,15 @@ fn an_interruption_keeps_the_finished_steps_of_real_nodes() {
 }
 
 #[test]
+fn progress_shows_no_pass_if_no_step_can_meet_the_threshold() {
+    let options = format!("load {TINY} --max-rate 10 --threshold convergence-p99<=500us --out out");
+    let progress = String::from_utf8(output(dir().path(), &options).stderr).expect("text");
+
+    assert!(progress.contains(", calibration\n"), "{progress}");
+    assert!(!progress.contains(", pass\n"), "{progress}");
+}
+
+#[test]
 fn invalid_input_gets_a_hint() {
     assert_errors(
         "load",
