@@ -47,7 +47,9 @@ SMALL = [
     "--set", "node.suspicion_max_mult=2", "--set", "phases.warm_up=1s",
 ]  # fmt: skip
 # Each write takes several full-sized packets.
-BURSTS = ["--rate", "5", "--seconds", "5", "--set", "workload.write_bytes=8000", "--set", "phases.cool_down=1s"]
+BURSTS = [
+    "--rate", "5", "--seconds", "5", "--set", "workload.write_bytes=8000", "--set", "phases.cool_down=1s",
+]  # fmt: skip
 # The pause outlasts the run.
 FAULTS = """cluster.nodes = 24
 phases = { warm_up = "1s", measure = "30s", cool_down = "30s" }
