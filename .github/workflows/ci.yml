@@ -23,7 +23,7 @@ jobs:
       fail-fast: false
       matrix:
         include:
-          - steps: format lints structure workflows rustdoc book
+          - steps: format lints structure workflows new-files rustdoc api book
           - steps: tests slow-tests results guides
           - steps: report ssh benchmarks
     runs-on: ubuntu-24.04

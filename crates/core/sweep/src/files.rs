@@ -5,6 +5,7 @@ mod directory;
 pub mod inventory;
 pub(crate) mod logs;
 pub mod result;
+pub mod schema;
 pub mod staging;
 pub mod summary;
 mod text;

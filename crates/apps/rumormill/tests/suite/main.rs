@@ -49,6 +49,7 @@ mod process;
 mod programs;
 mod protocols;
 mod rate_limits;
+mod released;
 mod report;
 mod saved_results;
 mod scenarios;

@@ -1,13 +1,13 @@
 //! Reads the directory of one run.
 
-use std::{cmp::Ordering, path::Path};
+use std::path::Path;
 
 use rumormill_protocol::Error;
 use rumormill_report::{export::SavedFileError, read_recording};
 use rumormill_results::Run;
 use serde_json::Value;
 
-use super::confined;
+use super::{confined, schema};
 
 /// The result file of a run.
 pub const RESULT: &str = "result.json";
@@ -26,10 +26,8 @@ pub fn read(path: &Path) -> Result<Run, Error> {
 
     let content = confined::read_file(path)
         .map_err(|error| Error::input(format!("failed to read the file: {error}")))?;
-    let json: Value = serde_json::from_slice(&content).map_err(malformed)?;
-    if let Some(version) = json["schema_version"].as_u64() {
-        check_version("the file", version, Run::SCHEMA_VERSION)?;
-    }
+    let mut json: Value = serde_json::from_slice(&content).map_err(malformed)?;
+    schema::RUN.upgrade(&mut json)?;
     if let Some((path, number)) = huge_number(&json, "") {
         return Err(impossible(path, number));
     }
@@ -71,17 +69,4 @@ fn huge_number(json: &Value, path: &str) -> Option<(String, f64)> {
         }
         _ => None,
     }
-}
-
-/// Checks a file's `schema_version`. Call this before deserializing, because other versions have other fields.
-pub(super) fn check_version(file: &str, found: u64, supported: u32) -> Result<(), Error> {
-    let (age, hint) = match found.cmp(&supported.into()) {
-        Ordering::Equal => return Ok(()),
-        Ordering::Less => {
-            ("an older", "read it with the version that saved it, or repeat the benchmark with a new `--out`")
-        }
-        Ordering::Greater => ("a newer", "upgrade rumormill"),
-    };
-    Err(Error::input(format!("{file} was saved by {age} version of rumormill (schema version {found})"))
-        .hint(hint))
 }

@@ -9,7 +9,7 @@ use rumormill_protocol::Error;
 use rumormill_results::{Summary, SummaryKind};
 use serde::{Deserialize, de::IgnoredAny};
 
-use super::result::check_version;
+use super::schema;
 
 /// A sweep has at most 10,000 combinations of a point and a seed, each with a few variants.
 const MAX_RUNS: usize = 160_000;
@@ -47,12 +47,23 @@ pub fn read_file(path: &Path) -> Result<Option<Summary>, Error> {
     rows.map(|_| parse(&content, path.parent().unwrap_or(path))).transpose()
 }
 
-fn parse(content: &[u8], directory: &Path) -> Result<Summary, Error> {
+fn deserialize(content: &[u8]) -> Result<Summary, Error> {
     let malformed = |error| Error::input(format!("invalid summary.json: {error}"));
     let Header { schema_version } = serde_json::from_slice(content).map_err(malformed)?;
-    check_version(Summary::FILE, schema_version, Summary::SCHEMA_VERSION)?;
 
-    let summary: Summary = serde_json::from_slice(content).map_err(malformed)?;
+    // A JSON tree takes several times the memory of a large summary, so only an upgrade builds one.
+    let summary = if schema::SUMMARY.upgrades_from(schema_version)?.is_empty() {
+        serde_json::from_slice(content)
+    } else {
+        let mut json = serde_json::from_slice(content).map_err(malformed)?;
+        schema::SUMMARY.upgrade(&mut json)?;
+        serde_json::from_value(json)
+    };
+    summary.map_err(|error| malformed(error).hint(schema::MAYBE_NEWER))
+}
+
+fn parse(content: &[u8], directory: &Path) -> Result<Summary, Error> {
+    let summary = deserialize(content)?;
     // If a diff passed for runs, its baseline would be compared with itself.
     let has_baseline = summary.rows.iter().any(|row| row.variant.split(' ').next() == Some("old"));
     if summary.kind == SummaryKind::Runs && summary.scenario == "diff" && has_baseline {

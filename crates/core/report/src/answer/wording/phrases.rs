@@ -65,6 +65,8 @@ fn event(name: &str, nodes: u64) -> String {
         Some(FaultKind::Crash) => return pluralize(nodes, "crash", "crashes"),
         Some(FaultKind::Leave) => return pluralize(nodes, "leave", "leaves"),
         Some(FaultKind::Restart) => return pluralize(nodes, "restart", "restarts"),
+        // A later version may have more kinds.
+        None if name != "join" => return format!("a `{name}` fault"),
         // Joins aren't faults, but are listed with them.
         Some(FaultKind::JoinStorm) | None => return pluralize(nodes, "join", "joins"),
         Some(FaultKind::Pause) => "pauses",
