@@ -16,11 +16,11 @@ inputs:
     description: Recipe or command of the new version
     required: true
   scenario:
-    description: Name of a preset, or a scenario file that ends with .toml
-    default: "versions"
+    description: Name of a preset, or a scenario file that ends with .toml. The default is "gate" for a library and "versions" for a recipe
+    default: ""
   repetitions:
-    description: Number of runs of each version. Fewer than three need a threshold
-    default: "5"
+    description: Number of runs of each version. Fewer than three need a threshold. The default is 10 for "gate", and otherwise 5
+    default: ""
   options:
     description: More options of "rumormill run", such as "--nodes 50 --on sim". White space separates them, and quotation marks have no effect
     default: ""

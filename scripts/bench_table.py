@@ -103,6 +103,12 @@ def regressions(rows):
     return [row.name for row in rows if row.finding is Finding.REGRESSED]
 
 
+def has_no_counts_in_common(rows: list[Row]) -> bool:
+    """Whether no instruction count can be compared, although some exist. Other benchmarks are only timed."""
+    is_counted = any(side and side.instructions for row in rows for side in (row.base, row.head))
+    return is_counted and all(row.instruction_change is None for row in rows)
+
+
 def comparison(rows, base_commit):
     """The verdict, the rows that changed, and the other rows folded away."""
     changed = [row for row in rows if row.finding is not Finding.UNCHANGED]

@@ -29,23 +29,31 @@ main() {
 
 # measure NAME VERSION
 measure() {
-    local name=$1 version=$2 scenario=${SCENARIO:-versions} run options
+    local name=$1 version=$2 scenario run options
     case $KIND in
     recipe)
         copy_recipe "$version" >"$out/program.toml" || return 2
         run=("$rumormill" run "--program=$out/program.toml")
+        scenario=${SCENARIO:-versions}
         ;;
-    library) run=("$rumormill" run "--library=$version") ;;
+    library)
+        run=("$rumormill" run "--library=$version")
+        scenario=${SCENARIO:-gate}
+        ;;
     esac
     if [[ $scenario == *.toml ]]; then
         run+=("$scenario")
     else
         run+=("--preset=$scenario")
     fi
+    # The preset `gate` has its own number of runs.
+    if [[ -n ${REPETITIONS:-} || $scenario != gate ]]; then
+        run+=("--repetitions=${REPETITIONS:-5}")
+    fi
     # Splits at white space, and expands nothing.
     read -rd '' -a options <<<"${OPTIONS:-}" || true
     echo "== the $name version"
-    "${run[@]}" "${options[@]}" "--repetitions=${REPETITIONS:-5}" --quiet "--out=$out/$name"
+    "${run[@]}" "${options[@]}" --quiet "--out=$out/$name"
 }
 
 # comment OLD_CODE NEW_CODE: prints the comment for these exit codes of `run`, and returns the script's own.

@@ -26,7 +26,7 @@ PROGRAM = ROOT / os.environ.get("RUMORMILL", "target/release/rumormill")
 ACTION = (ROOT / "action.yml").read_text(encoding="utf-8")
 BANDWIDTH = " bandwidth-mean |"
 # CPU time depends on the machine's load, so it must not decide these checks.
-ANY_CPU = "cpu-per-node <= 1s"
+ANY_CPU = "cpu-per-node <= +100000%"
 # Pads a JSON message by 20% of its wire size, which includes 28 B of IP and UDP headers.
 PADDED = '(lambda data: data + b" " * ((len(data) + 28) // 5))({})'
 
@@ -84,7 +84,10 @@ def library(home):
     )
 
     given = {"kind": "library", "old": "python3 old.py"}
-    passes("equal libraries", compare(home, **given, new="python3 same.py"))
+    same = compare(home, **given, new="python3 same.py")
+    passes("equal libraries", same)
+    summary = results.summary(pathlib.Path(same.outputs["out"], "new"))
+    assert (summary["scenario"], len(summary["runs"])) == ("gate", 10), summary
     more = compare(home, **given, new="python3 more.py")
     fails("a library", more)
     thresholds = "bandwidth <= +30%\ndetection <= +10%\n"
@@ -92,8 +95,8 @@ def library(home):
         "a library within its thresholds", compare(home, **given, new="python3 more.py", threshold=thresholds)
     )
 
-    # Only more.py misses this threshold of `run`.
-    options = f"--threshold bandwidth<={1.1 * more.bandwidth('old'):.0f}B/s"
+    # Only more.py misses this threshold of `run`. Both drop a write if its node writes again before a heartbeat.
+    options = f"--threshold bandwidth<={1.1 * more.bandwidth('old'):.0f}B/s --threshold undelivered<=1000"
     given = {"kind": "library", "old": "python3 more.py", "options": options, "repetitions": "3"}
     passes("the fix for a missed threshold", compare(home, **given, new="python3 old.py"))
     unfixed = compare(home, **given, new="python3 more.py")

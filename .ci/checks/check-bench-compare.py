@@ -94,6 +94,10 @@ class Gate(unittest.TestCase):
         self.commit("Break the list", "")
         self.compare(self.base, code=2)
 
+    def test_renaming_every_benchmark_fails(self):
+        self.commit("Rename the benchmarks", "write=1000 read=1000")
+        self.assertIn("Nothing was gated", self.compare(self.base, code=2))
+
     def test_added_and_removed_benchmarks_pass(self):
         self.commit("Replace a benchmark", "encode=100 merge=500")
         table = self.compare(self.base, code=0)

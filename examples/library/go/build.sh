@@ -31,6 +31,8 @@ main() {
     copy=$home/src/$library
     mkdir -p "$copy"
     cp -r "$sources/." "$copy"
+    # Go's module cache is read-only.
+    chmod -R u+w "$copy"
 
     if [[ ${3:-} == --repair ]]; then
         repair "$here/repair"
@@ -52,11 +54,14 @@ main() {
     mkdir "$copy/rumormill"
     cp "$here/rumormill.go" "${files[@]}" "$copy/rumormill"
     cd "$copy"
-    if [[ ${GO111MODULE:-} == off ]]; then
-        export GOPATH=$home:${GOPATH:-}
-    fi
     # An overlay cannot change a toolchain that Go has downloaded by itself.
     export GOTOOLCHAIN=local
+    if [[ ${GO111MODULE:-} == off ]]; then
+        export GOPATH=$home:${GOPATH:-}
+    elif ! grep -Eq '^go 1\.(2[3-9]|[3-9][0-9])' go.mod; then
+        # The adapter shares the library's language version, and virtual time needs the timers of Go 1.23.
+        go get go@1.23.0
+    fi
     seed_runtime "$here/random/random.go"
     go build -trimpath -overlay "$home/overlay.json" -o "$out" ./rumormill
 }

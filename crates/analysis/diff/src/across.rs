@@ -50,8 +50,8 @@ pub fn split_by_setting(
     // Variants can be named after the compared setting, so give both sides the same name.
     if let Some((old_name, new_name)) = only_variant(&old).zip(only_variant(&new)) {
         let name = if old_name == new_name { old_name } else { format!("{old_name},{new_name}") };
-        for run in old.iter_mut().chain(&mut new).flat_map(|point| &mut point.runs) {
-            run.labels.variant.clone_from(&name);
+        for saved in old.iter_mut().chain(&mut new).flat_map(|point| &mut point.saved) {
+            saved.run.labels.variant.clone_from(&name);
         }
     }
     Ok(Sides { old, new })
@@ -92,8 +92,10 @@ fn side(
 
 /// Copies the point, keeping only the selected variants.
 fn variant(point: &ComparedPoint, is_selected: impl Fn(&Labels) -> bool) -> Option<ComparedPoint> {
-    let runs: Vec<_> = point.runs.iter().filter(|run| is_selected(&run.labels)).cloned().collect();
-    (!runs.is_empty()).then(|| ComparedPoint { runs, ..point.clone() })
+    let saved: Vec<_> = point.saved.iter().filter(|saved| is_selected(&saved.run.labels)).cloned().collect();
+    let selected =
+        ComparedPoint { name: point.name.clone(), point: point.point.clone(), saved, side_name: None };
+    (!selected.saved.is_empty()).then_some(selected)
 }
 
 /// Copies the point, removing the compared key from its parameters and showing both values in its name.

@@ -51,7 +51,7 @@ pub(crate) fn pair(sides: &mut Sides<Vec<ComparedPoint>>, protocols: &Protocols)
     if let ([only], many) | (many, [only]) = (&mut sides.old[..], &mut sides.new[..]) {
         // When one side is a single point, pair it with the most similar point of the sweep.
         many.sort_by_cached_key(|point| {
-            Some(key_differences(only.runs.first()?, point.runs.first()?, protocols).len())
+            Some(key_differences(only.runs().next()?, point.runs().next()?, protocols).len())
         });
     }
 
@@ -69,11 +69,13 @@ pub(crate) fn pair(sides: &mut Sides<Vec<ComparedPoint>>, protocols: &Protocols)
         differing.vanished_rows.extend(vanished.map(|name| row_name(&old.name, name)));
 
         for (point, names) in [(&mut *old, &variants.old), (&mut *new, &variants.new)] {
-            point.runs.retain_mut(|run| rename(&mut run.labels.variant, names));
+            point.saved.retain_mut(|saved| rename(&mut saved.run.labels.variant, names));
         }
 
         for name in variants.old.values() {
-            differing.add(old.runs_of(name)[0], new.runs_of(name)[0], protocols);
+            if let Some((old, new)) = old.first_run_of(name).zip(new.first_run_of(name)) {
+                differing.add(old, new, protocols);
+            }
         }
     }
 
@@ -198,7 +200,7 @@ impl SettingDifferences {
 pub(crate) fn check_verdicts(old: &[ComparedPoint], new: &[ComparedPoint]) -> Result<(), InvalidResults> {
     let mut lines = Vec::new();
     for (side, points) in [("OLD", old), ("NEW", new)] {
-        for run in points.iter().flat_map(|point| &point.runs).filter(|run| !run.verdict.status.is_valid()) {
+        for run in points.iter().flat_map(ComparedPoint::runs).filter(|run| !run.verdict.status.is_valid()) {
             let name = run.labels.point.row_name(&run.labels.variant);
             let why: String =
                 run.verdict.reasons().map(|reason| format!(" {}: {}", reason.code, reason.text)).collect();

@@ -1,13 +1,12 @@
 //! Decides whether the new result is worse than the old one.
 
 use itertools::Itertools;
-use rumormill_results::{Metric, Report, Status, Threshold, ThresholdResult};
+use rumormill_results::{Metric, Report, Status, Threshold, ThresholdResult, metric::RegressionRule};
 use rumormill_scenario::Protocols;
-use serde::Serialize;
 
 use crate::{
-    ComparedMetric, ComparedPoint, Diff, Failures, Finding, InvalidResults, SettingDifferences, Sides,
-    comparable, failures::Outcomes, regression, report, thresholds,
+    ComparedMetric, ComparedPoint, Conclusion, Diff, Failures, Finding, InvalidResults, ReadRecording,
+    SettingDifferences, Sides, comparable, failures::Outcomes, regression, report, thresholds,
 };
 
 /// The user's definition of a regression.
@@ -25,40 +24,14 @@ impl Criteria {
     const fn is_explicit(&self) -> bool {
         !self.thresholds.is_empty() || !self.only.is_empty()
     }
-}
 
-/// The overall outcome of a comparison.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "snake_case")]
-pub enum Conclusion {
-    /// None of the evaluated metrics regressed.
-    NoRegression,
-    /// A metric regressed, a metric or a row vanished, or a threshold failed.
-    Regression,
-    /// Two settings were compared without thresholds, so any trade-off is left to the user.
-    NotEvaluated,
-    /// The results differ in the cluster, the network or the workload.
-    NotComparable,
-    /// The results differ, but there are too few runs to tell a change from noise.
-    TooFewRuns,
-    /// Nothing regressed, but a threshold or `--only` refers to a value that is marked with `!`.
-    Marked,
-    /// Nothing failed, but a bandwidth is only a lower bound, and could hide a regression.
-    Bounded,
-}
-
-impl Conclusion {
-    pub(crate) fn from_thresholds(results: &[ThresholdResult]) -> Self {
-        if results.iter().all(|result| result.passed) { Self::NoRegression } else { Self::Regression }
-    }
-
-    pub(crate) const fn status(self, has_thresholds: bool) -> Status {
-        match self {
-            Self::NoRegression if has_thresholds => Status::Pass,
-            Self::NoRegression | Self::NotEvaluated => Status::Ok,
-            Self::Regression => Status::Fail,
-            Self::NotComparable | Self::TooFewRuns | Self::Marked | Self::Bounded => Status::Invalid,
-        }
+    /// The thresholds that select a row.
+    pub(crate) fn thresholds_of<'a>(
+        &'a self,
+        point: &ComparedPoint,
+        variant: &str,
+    ) -> impl Iterator<Item = &'a Threshold> {
+        self.thresholds.iter().filter(move |threshold| point.point.is_selected(variant, threshold.selector()))
     }
 }
 
@@ -88,11 +61,12 @@ impl Comparison {
     /// # Errors
     /// If a result is not valid.
     pub fn of_results(
-        sides: &Sides<Vec<ComparedPoint>>,
+        sides: Sides<Vec<ComparedPoint>>,
         criteria: &Criteria,
         protocols: &Protocols,
+        read_recording: ReadRecording<'_>,
     ) -> Result<Self, InvalidResults> {
-        let mut comparison = Self::new(sides.clone(), criteria, protocols)?;
+        let mut comparison = Self::new(sides, criteria, protocols, read_recording)?;
         if !comparison.settings.experiment_settings.is_empty() {
             comparison.skip_evaluation(Conclusion::NotComparable);
         }
@@ -105,11 +79,12 @@ impl Comparison {
     /// # Errors
     /// If a result is not valid.
     pub fn of_settings(
-        sides: &Sides<Vec<ComparedPoint>>,
+        sides: Sides<Vec<ComparedPoint>>,
         criteria: &Criteria,
         protocols: &Protocols,
+        read_recording: ReadRecording<'_>,
     ) -> Result<Self, InvalidResults> {
-        let mut comparison = Self::new(sides.clone(), criteria, protocols)?;
+        let mut comparison = Self::new(sides, criteria, protocols, read_recording)?;
         if !criteria.is_explicit() {
             comparison.skip_evaluation(Conclusion::NotEvaluated);
         }
@@ -127,6 +102,7 @@ impl Comparison {
         mut sides: Sides<Vec<ComparedPoint>>,
         criteria: &Criteria,
         protocols: &Protocols,
+        read_recording: ReadRecording<'_>,
     ) -> Result<Self, InvalidResults> {
         comparable::check_verdicts(&sides.old, &sides.new)?;
         let mut settings = comparable::pair(&mut sides, protocols);
@@ -137,29 +113,30 @@ impl Comparison {
         }
 
         let diff = regression::evaluate(&sides, criteria);
-        let both_sides = report::collect(&sides);
+        let both_sides = report::collect(&sides, read_recording);
         let mut outcomes = thresholds::evaluate(criteria, &diff, &sides, &both_sides.summary);
         outcomes.add_vanished_rows(&settings.vanished_rows);
         let Outcomes { results: thresholds, failures } = outcomes;
 
-        // Thresholds let a comparison of few runs go ahead, but can't vouch for another metric in `--only`.
+        // Thresholds let a comparison of few runs go ahead, but can't vouch for another metric in `--only`, or for
+        // a safety violation that has grown.
         let needs_test = |row: &ComparedMetric| {
+            let is_less_safe =
+                row.metric.regression_rule() == Some(RegressionRule::Safety) && row.new > row.old;
             thresholds.is_empty()
-                || criteria.only.contains(&row.metric)
-                    && !thresholds::has_threshold(row, criteria, &thresholds)
+                || (is_less_safe || criteria.only.contains(&row.metric))
+                    && !thresholds::has_threshold(row, &thresholds)
         };
-        let is_undecided = thresholds.iter().all(|result| result.passed)
-            && diff.rows.iter().any(|row| row.finding == Finding::TooFewRuns && needs_test(row));
-        let mut failed =
-            thresholds.iter().flat_map(|result| &result.checks).filter(|check| !check.passed).peekable();
-        let conclusion = if is_undecided {
-            Conclusion::TooFewRuns
-        } else if failed.peek().is_none() && diff.rows.iter().any(ComparedMetric::may_hide_traffic) {
-            Conclusion::Bounded
-        } else if failed.peek().is_some() && failed.all(|check| check.is_invalid) {
-            Conclusion::Marked
-        } else {
-            Conclusion::from_thresholds(&thresholds)
+        let conclusion = match Conclusion::from_thresholds(&thresholds) {
+            Conclusion::NoRegression
+                if diff.rows.iter().any(|row| row.finding == Finding::TooFewRuns && needs_test(row)) =>
+            {
+                Conclusion::TooFewRuns
+            }
+            Conclusion::NoRegression if diff.rows.iter().any(ComparedMetric::may_hide_traffic) => {
+                Conclusion::Bounded
+            }
+            conclusion => conclusion,
         };
         let status = conclusion.status(criteria.is_explicit());
         Ok(Self { conclusion, diff, thresholds, failures, status, settings, sides, both_sides })
@@ -168,7 +145,7 @@ impl Comparison {
 
 /// Lists the distinct sync strategies, using the protocol name for variants that have none.
 fn node_kinds(points: &[ComparedPoint]) -> String {
-    let runs = points.iter().flat_map(|point| &point.runs);
+    let runs = points.iter().flat_map(ComparedPoint::runs);
     let kinds = runs.map(|run| {
         run.details.strategy.as_ref().map_or(run.labels.protocol.as_str(), |strategy| &strategy.name)
     });

@@ -18,12 +18,14 @@ pub struct Diff {
     /// The compared metrics, grouped by sweep point and variant.
     pub rows: Vec<ComparedMetric>,
     /// The evaluated metrics that the old side has and the new side lacks.
-    pub vanished: Vec<VanishedMetric>,
+    pub vanished: Vec<UnmatchedMetric>,
+    /// The metrics that would be evaluated, but that the old side lacks.
+    pub not_in_baseline: Vec<UnmatchedMetric>,
 }
 
-/// A metric that the new side no longer reports.
+/// A metric that only one side reports.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct VanishedMetric {
+pub struct UnmatchedMetric {
     /// The sweep point's name. Empty outside a sweep.
     pub point: String,
     /// Name of the variant.
@@ -66,6 +68,9 @@ pub struct ComparedMetric {
     pub interval: Option<[f64; 2]>,
     #[serde(skip)]
     pub(crate) test: Option<TTest>,
+    /// Whether it wasn't evaluated because a lower bound leaves open which side is larger.
+    #[serde(skip)]
+    pub(crate) is_order_unknown: bool,
     /// Whether the metric can fail the comparison, by default or through a threshold.
     pub is_judged: bool,
     /// The result of the test.
@@ -125,6 +130,7 @@ impl ComparedMetric {
             p_value: None,
             interval: None,
             test: None,
+            is_order_unknown: false,
             is_judged: false,
             finding: Finding::NotEvaluated,
         }

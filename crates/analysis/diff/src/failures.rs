@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, fmt};
 
-use rumormill_results::{Check, Requirement, ThresholdResult, Unit, text::list};
+use rumormill_results::{Check, Metric, Requirement, ThresholdResult, Undecided, Unit, text::list};
 
 /// The metrics, rows and thresholds that failed. `Display` names them in one line.
 #[derive(Clone, Debug, Default)]
@@ -12,6 +12,8 @@ pub struct Failures {
     thresholds: Vec<String>,
     /// The metric and the row of each failed check.
     checks: BTreeSet<(String, String)>,
+    /// The metrics that the user asked for, but that can't be judged.
+    undecided: Vec<(Metric, Undecided)>,
 }
 
 /// The outcomes of the user's thresholds, followed by a failed one for each built-in rule that was broken.
@@ -22,9 +24,12 @@ pub(crate) struct Outcomes {
 }
 
 impl Outcomes {
-    pub(crate) fn add_threshold(&mut self, metric: &str, result: ThresholdResult) {
-        self.failures.add_checks(metric, &result.checks);
-        if !result.passed {
+    pub(crate) fn add_threshold(&mut self, metric: Metric, result: ThresholdResult) {
+        self.failures.add_checks(&metric.name(), &result.checks);
+        self.failures
+            .undecided
+            .extend(result.checks.iter().filter_map(|check| Some((metric, check.undecided?))));
+        if result.has_failed() {
             self.failures.thresholds.push(format!("'{}'", result.threshold));
         }
         self.results.push(result);
@@ -61,8 +66,13 @@ impl Outcomes {
 
 impl Failures {
     fn add_checks(&mut self, metric: &str, checks: &[Check]) {
-        let failed = checks.iter().filter(|check| !check.passed);
+        let failed = checks.iter().filter(|check| check.has_failed());
         self.checks.extend(failed.map(|check| (metric.to_owned(), check.row.clone())));
+    }
+
+    /// The metrics that can't be judged for this reason.
+    pub(crate) fn undecided(&self, reason: Undecided) -> impl Iterator<Item = Metric> {
+        self.undecided.iter().filter(move |(_, own)| *own == reason).map(|(metric, _)| *metric)
     }
 
     pub(crate) fn contains(&self, metric: &str, row: &str) -> bool {

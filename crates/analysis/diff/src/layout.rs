@@ -1,23 +1,23 @@
 //! Lays out a comparison as one table of changes.
 
-use std::{cmp::Reverse, collections::BTreeSet};
+use std::cmp::Reverse;
 
+use itertools::Itertools;
 use rumormill_report::{
     Detail, Layout, Table,
-    answer::{Change, Figure, compared_metrics},
     export::markdown,
     layout::{Block, Cell, Fact, Interval, Tone, with_warning_markers},
 };
 use rumormill_results::{
-    Report, Row, Summary,
+    Report, Row, Summary, Undecided,
+    format::NO_VALUE,
     metric::{self, AcrossSeeds},
-    text::list,
     units,
 };
 
 use crate::{
-    ComparedMetric, Comparison, Conclusion, Diff, Failures, Finding, Sides, report::find_row,
-    samples::MIN_RUNS, sides::row_name,
+    ComparedMetric, Comparison, Conclusion, Diff, Finding, Sides, UnmatchedMetric, report::find_row,
+    sides::row_name,
 };
 
 /// The plot of the intervals reaches at least this far, and at most that far, on either side of no change.
@@ -28,7 +28,7 @@ impl Comparison {
     /// [`report`](Self::report).
     pub fn layout(&self, report: &Report, detail: Detail) -> Layout {
         let mut layout = self.layout_of(report, |row| row.is_judged);
-        let others = self.table(&report.summary, |row| !row.is_judged && !has_more_errors(row));
+        let others = self.table(&report.summary, |row| !row.is_judged && !has_more_errors(row), &[]);
         if detail == Detail::AllMetrics && !others.is_empty() {
             layout.blocks.push(Block::Table(others));
         }
@@ -40,9 +40,8 @@ impl Comparison {
         let changed = self.layout_of(report, |row| {
             !matches!(row.finding, Finding::Same | Finding::Small | Finding::NotEvaluated)
         });
-        let all = markdown::table(
-            &self.table(&report.summary, |row| row.is_judged || detail == Detail::AllMetrics),
-        );
+        let is_shown = |row: &ComparedMetric| row.is_judged || detail == Detail::AllMetrics;
+        let all = markdown::table(&self.table(&report.summary, is_shown, &self.diff.not_in_baseline));
         format!(
             "{}\n<details><summary>Full table</summary>\n\n{all}\n</details>\n",
             markdown::render(&changed)
@@ -61,131 +60,33 @@ impl Comparison {
         layout.conditions.extend(self.settings.facts());
         layout.conditions.push(Fact::new("rule", rule(&self.diff)));
 
-        let table = self.table(&report.summary, |row| is_shown(row) || has_more_errors(row));
+        let table = self.table(
+            &report.summary,
+            |row| is_shown(row) || has_more_errors(row),
+            &self.diff.not_in_baseline,
+        );
         if !table.is_empty() {
             layout.blocks.push(Block::Table(table));
         }
         layout
     }
 
-    /// The conclusion, and what to do if it is uncertain.
-    pub(crate) fn outcome(&self, summary: &Summary) -> (String, String) {
-        let [old, new] = self.diff.repetitions;
-        let repetitions = if old.min(new) < MIN_RUNS { MIN_RUNS } else { 2 * old.min(new) };
-        let repeat = format!("Measure both sides with `rumormill run --repetitions {repetitions}`");
-
-        let is_worse = |finding| {
-            self.diff.rows.iter().any(|row| row.finding == finding && row.direction() == Finding::Worse)
-        };
-
-        let worse: BTreeSet<_> = self.diff.regressions().map(|row| row.metric.name()).collect();
-        let result = self.conclusion.describe(&self.failures, &Vec::from_iter(worse));
-
-        let (result, hint) = match self.conclusion {
-            Conclusion::Regression => return (self.only_regression().unwrap_or(result), String::new()),
-            Conclusion::NoRegression if self.diff.regressions().next().is_some() => {
-                return (result, String::new());
-            }
-            Conclusion::NoRegression if is_worse(Finding::TooFewRuns) => {
-                ("The thresholds passed, with too few runs to evaluate anything else".to_owned(), repeat)
-            }
-            Conclusion::NoRegression if is_worse(Finding::NotSignificant) => {
-                ("No significant regression, but noise could be hiding one".to_owned(), repeat)
-            }
-            Conclusion::NoRegression if self.diff.rows.iter().any(ComparedMetric::is_marked) => (
-                "No regression, but values marked with ! were not evaluated".to_owned(),
-                "To compare latencies, measure both sides with `rumormill run --on sim`".to_owned(),
-            ),
-            Conclusion::NoRegression => {
-                let gain = self.largest_change(summary).filter(|(change, _)| !change.is_rise());
-                return (gain.map_or(result, |(_, text)| format!("No regression: {text}")), String::new());
-            }
-            Conclusion::NotEvaluated => {
-                let Sides { old, new } = self.side_names();
-                let title = match self.largest_change(summary) {
-                    Some((_, text)) => text,
-                    None if self.is_tie(summary) => {
-                        format!("Neither {old} nor {new} is clearly cheaper or faster")
-                    }
-                    None => format!("Comparison of {old} and {new}"),
-                };
-                (title, "To make this comparison pass or fail, add --threshold or --only".to_owned())
-            }
-            Conclusion::TooFewRuns => {
-                (result, format!("{repeat}, or set a threshold such as --threshold 'bandwidth <= +10%'"))
-            }
-            Conclusion::NotComparable if self.settings.has_other_duration => {
-                (result, "Measure both sides with the same `rumormill run --duration`".to_owned())
-            }
-            _ => return (result, String::new()),
-        };
-        (result, hint + ".")
-    }
-
-    fn side_names(&self) -> Sides<&str> {
+    pub(crate) fn side_names(&self) -> Sides<&str> {
         let names = self.sides.as_ref().map(|points| points.first()?.side_name.as_deref());
         Sides { old: names.old.unwrap_or("old"), new: names.new.unwrap_or("new") }
     }
 
-    /// The largest change that is beyond the noise, and a sentence about it. That also names any metric that moves the
-    /// other way.
-    fn largest_change<'a>(&self, summary: &'a Summary) -> Option<(Change<'a>, String)> {
-        let metrics = compared_metrics(summary);
-        let changes = |old, new| metrics.iter().filter_map(move |&metric| Change::between(old, new, metric));
-
-        let pairs = self.pairs(summary).into_iter();
-        let largest =
-            pairs.filter_map(|(place, [old, new])| Some((Change::largest(changes(old, new))?, place)));
-        let (change, place) = largest.max_by(|left, right| left.0.factor().total_cmp(&right.0.factor()))?;
-
-        let opposites =
-            changes(change.from.row, change.to.row).filter(|other| other.is_rise() != change.is_rise());
-        let mut text = change.sentence(Change::largest(opposites).as_ref());
-        if self.sides.new.len() > 1 {
-            text += &format!(" (at {place})");
-        }
-        Some((change, text))
-    }
-
-    /// Whether the sides differ only by noise in everything that rows are compared by.
-    fn is_tie(&self, summary: &Summary) -> bool {
-        let metrics = compared_metrics(summary);
-        self.pairs(summary).iter().all(|(_, [old, new])| {
-            metrics.iter().all(|&metric| {
-                Figure::of(old, metric)
-                    .zip(Figure::of(new, metric))
-                    .is_some_and(|(old, new)| old.is_tied_with(&new))
-            })
-        })
-    }
-
-    /// The old and the new row of each variant, with the name of their point.
-    fn pairs<'a>(&self, summary: &'a Summary) -> Vec<(&str, [&'a Row; 2])> {
-        let mut pairs = Vec::new();
-        for point in &self.sides.new {
-            for variant in point.variant_names() {
-                if let [old, new] = self.summary_rows(summary, &point.name, variant)[..] {
-                    pairs.push((point.name.as_str(), [old, new]));
-                }
-            }
-        }
-        pairs
-    }
-
-    /// The size of the regression, if nothing else failed.
-    fn only_regression(&self) -> Option<String> {
-        let row = self.diff.regressions().find(|row| self.tone(row) == Some(Tone::Bad))?;
-        let failed = self.thresholds.iter().flat_map(|result| &result.checks).filter(|check| !check.passed);
-        let change = units::percent(row.change?.abs());
-        let is_exact = !row.old_is_bound && !row.new_is_bound;
-        (failed.count() == 1 && is_exact).then(|| format!("{} regressed by {change}", row.metric))
-    }
-
     /// Builds a table with one section per variant and point, omitting metrics that are 0 on both sides. The
-    /// worst findings come first.
-    fn table(&self, summary: &Summary, is_shown: impl Fn(&ComparedMetric) -> bool) -> Table {
+    /// worst findings come first, and the metrics that are only in the new result last.
+    fn table(
+        &self,
+        summary: &Summary,
+        is_shown: impl Fn(&ComparedMetric) -> bool,
+        only_new: &[UnmatchedMetric],
+    ) -> Table {
         let mut rows: Vec<_> = self.diff.rows.iter().filter(|row| is_nonzero(row) && is_shown(row)).collect();
-        let title = if rows.iter().any(|row| row.is_judged) { "" } else { "not judged" };
+        let title =
+            if rows.iter().any(|row| row.is_judged) || !only_new.is_empty() { "" } else { "not judged" };
         let Sides { old, new } = self.side_names();
         let mut table = Table::new(title, [old, new, "change", "verdict"]);
         let ends = rows.iter().flat_map(|row| row.interval).flatten();
@@ -198,16 +99,23 @@ impl Comparison {
         }
         sections.sort_by_key(|section| Reverse(self.tone(section[0])));
 
-        for section in sections {
-            let ComparedMetric { point, variant, .. } = section[0];
+        let compared = sections.iter().map(|section| (&section[0].point, &section[0].variant));
+        let headings = compared.chain(only_new.iter().map(|row| (&row.point, &row.variant))).unique();
+        for (index, (point, variant)) in headings.enumerate() {
             let sides = self.summary_rows(summary, point, variant);
             let names: Vec<_> = sides.iter().map(|side| side.name()).collect();
             table.heading(&with_warning_markers(&row_name(point, variant), &names, &summary.warnings));
 
-            for row in section {
+            for row in sections.get(index).into_iter().flat_map(|section| section.iter()) {
                 let means = row.means().map(|mean| Cell::from(mean.show(row.metric.unit)));
                 let cells = [means.old, means.new, self.change(row, reach), self.verdict(row).into()];
                 table.row(&self.label(row), self.tone(row), cells);
+            }
+            for row in only_new.iter().filter(|row| (&row.point, &row.variant) == (point, variant)) {
+                let value = sides.last().and_then(|new| new.metrics.get(row.metric));
+                let new = value.map(|value| value.show(row.metric.unit)).unwrap_or_default();
+                let cells = [NO_VALUE.to_owned(), new, String::new(), Undecided::NotInBaseline.to_string()];
+                table.row(&row.metric.name(), Some(Tone::Warning), cells);
             }
         }
         table
@@ -246,6 +154,7 @@ impl Comparison {
             Finding::Worse | Finding::Better if row.p_value > Some(self.diff.significance) => {
                 format!("{} in every run", row.finding)
             }
+            Finding::NotEvaluated if row.is_order_unknown => "lower bound".to_owned(),
             Finding::NotEvaluated if has_more_errors(row) => "not judged".to_owned(),
             Finding::NotEvaluated => String::new(),
             finding => finding.to_string(),
@@ -253,7 +162,7 @@ impl Comparison {
     }
 
     /// Only a row that fails the comparison is bad. One that a threshold tolerates gets a warning.
-    fn tone(&self, row: &ComparedMetric) -> Option<Tone> {
+    pub(crate) fn tone(&self, row: &ComparedMetric) -> Option<Tone> {
         match row.finding {
             _ if self.conclusion == Conclusion::NotComparable => None,
             _ if self.failures.contains(&row.metric.name(), &row_name(&row.point, &row.variant)) => {
@@ -269,30 +178,18 @@ impl Comparison {
     }
 
     /// Finds the old and new summary rows for a point and variant.
-    fn summary_rows<'a>(&self, summary: &'a Summary, point_name: &str, variant: &str) -> Vec<&'a Row> {
+    pub(crate) fn summary_rows<'a>(
+        &self,
+        summary: &'a Summary,
+        point_name: &str,
+        variant: &str,
+    ) -> Vec<&'a Row> {
         let mut rows = Vec::new();
         for (side, points) in [("old", &self.sides.old), ("new", &self.sides.new)] {
             let found = points.iter().find(|other| other.name == point_name);
             rows.extend(found.and_then(|point| summary.rows.get(find_row(summary, side, point, variant)?)));
         }
         rows
-    }
-}
-
-impl Conclusion {
-    /// The result in one line. `worse` names the metrics that the table marks as worse.
-    pub(crate) fn describe(self, failures: &Failures, worse: &[String]) -> String {
-        let text = match self {
-            Self::NoRegression if worse.is_empty() => "No regression",
-            Self::NoRegression => &format!("{} got worse, but all thresholds passed", list(worse)),
-            Self::Regression => &failures.to_string(),
-            Self::NotEvaluated => "Not evaluated",
-            Self::TooFewRuns => "Undecided: too few runs to tell a change from noise",
-            Self::Bounded => "Undecided: the bandwidth is only a lower bound",
-            Self::Marked => "Undecided: values marked with ! depend on the machine",
-            Self::NotComparable => "Not comparable: the backend, cluster, network, workload or sweep differs",
-        };
-        text.to_owned()
     }
 }
 

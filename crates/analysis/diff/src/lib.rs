@@ -1,12 +1,13 @@
 //! Regression detection between two results. This crate performs no I/O.
 //!
 //! Start with [`Comparison`]. `comparable` validates both results and finds the settings that differ,
-//! `regression` tests each metric, `thresholds` decides what fails, and `layout` renders the resulting
-//! [`Diff`]. [`LoadComparison`] is the equivalent for load tests.
+//! `regression` tests each metric, `thresholds` decides what fails, `conclusion` words the outcome, and `layout`
+//! renders the resulting [`Diff`]. [`LoadComparison`] is the equivalent for load tests.
 
 mod across;
 mod comparable;
 mod comparison;
+mod conclusion;
 mod diff;
 mod failures;
 mod layout;
@@ -20,8 +21,10 @@ mod thresholds;
 
 pub use across::split_by_setting;
 pub use comparable::{InvalidResults, SettingDifferences};
-pub use comparison::{Comparison, Conclusion, Criteria};
-pub use diff::{ComparedMetric, Diff, Finding, VanishedMetric};
+pub use comparison::{Comparison, Criteria};
+pub use conclusion::Conclusion;
+pub use diff::{ComparedMetric, Diff, Finding, UnmatchedMetric};
 pub use failures::Failures;
 pub use load::{LoadComparison, LoadDiff, RateChange};
-pub use sides::{ComparedPoint, Sides};
+pub use report::ReadRecording;
+pub use sides::{ComparedPoint, SavedRun, Sides};

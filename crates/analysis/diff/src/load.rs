@@ -1,12 +1,14 @@
 //! Compares the sustained rates of two load tests.
 
+mod latency;
+
 use itertools::Itertools;
 use rumormill_report::{
     Layout, Table,
     layout::{Block, Fact, describe_clusters, with_warning_markers},
 };
 use rumormill_results::{
-    Check, LimitCause, LoadResult, Metric, Run, Summary, Threshold, ThresholdResult, Unit, Value, Warning,
+    Check, LimitCause, LoadResult, Metric, Run, Summary, Threshold, ThresholdResult, Value, Warning,
     format::{NO_VALUE, time, write_rate},
     metric::{self, RegressionRule},
     units,
@@ -14,9 +16,10 @@ use rumormill_results::{
 use rumormill_scenario::Protocols;
 use serde::Serialize;
 
+use self::latency::{Test, have_the_same_curve, raised_limit};
 use crate::{
     Conclusion, Failures, Finding, InvalidResults, SettingDifferences, Sides, comparable::NamePairs,
-    failures::Outcomes, regression::must_be_reported_again, thresholds::change,
+    failures::Outcomes, regression::must_be_reported_again,
 };
 
 /// By how much the default limit on latency may rise. A slower protocol must not earn a higher rate that way.
@@ -27,6 +30,9 @@ const SIMULATED_TOLERANCE: f64 = 0.15;
 
 /// The default tolerance in real time. Repeated tests vary by this much even on a quiet machine.
 const REAL_TOLERANCE: f64 = 0.25;
+
+/// The latency curves must confirm this much of the tolerance. Requiring all of it would miss changes just beyond it.
+const CURVE_TOLERANCE_FRACTION: f64 = 2.0 / 3.0;
 
 /// A comparison of two load tests.
 #[derive(Clone, Debug)]
@@ -103,7 +109,11 @@ impl LoadComparison {
             name: name.clone(),
             old: pair.old.sustained,
             new: pair.new.sustained,
-            finding: if is_comparable { finding(*pair, min_effect) } else { Finding::NotEvaluated },
+            finding: if is_comparable {
+                finding(with_steps(tests, *pair), min_effect)
+            } else {
+                Finding::NotEvaluated
+            },
         });
         let diff = LoadDiff { variants: changes.collect() };
 
@@ -111,7 +121,7 @@ impl LoadComparison {
         let mut conclusion = Conclusion::NotComparable;
         let mut failures = Failures::default();
         if is_comparable {
-            let mut outcomes = evaluate(thresholds, &pairs, &diff.variants);
+            let mut outcomes = evaluate(thresholds, tests, &pairs, &diff.variants);
             outcomes.add_vanished_rows(&settings.vanished_rows);
             conclusion = Conclusion::from_thresholds(&outcomes.results);
             layout.thresholds = outcomes.results;
@@ -122,6 +132,7 @@ impl LoadComparison {
         let worse = Vec::from_iter(is_worse.then(|| metric::SUSTAINED.name()));
         layout.status = conclusion.status(!thresholds.is_empty());
         layout.title = conclusion.describe(&failures, &worse);
+        layout.remark = conclusion.remedy(&failures);
         Ok(Self { conclusion, diff, settings, failures, layout })
     }
 }
@@ -219,19 +230,32 @@ const fn cap(test: &LoadResult) -> Option<&'static str> {
     }
 }
 
-fn finding(Sides { old, new }: Sides<&LoadResult>, min_effect: f64) -> Finding {
-    let (lower, finding) = if fails_earlier(new, old, min_effect) {
-        (new, Finding::Worse)
-    } else if fails_earlier(old, new, min_effect) {
-        (old, Finding::Better)
-    } else if old.sustained == new.sustained {
+const fn with_steps<'a>(summaries: Sides<&'a Summary>, pair: Sides<&'a LoadResult>) -> Sides<Test<'a>> {
+    Sides {
+        old: Test { summary: summaries.old, result: pair.old },
+        new: Test { summary: summaries.new, result: pair.new },
+    }
+}
+
+fn finding(Sides { old, new }: Sides<Test<'_>>, min_effect: f64) -> Finding {
+    let (lower, higher, finding) = if fails_earlier(new.result, old.result, min_effect) {
+        (new, old, Finding::Worse)
+    } else if fails_earlier(old.result, new.result, min_effect) {
+        (old, new, Finding::Better)
+    } else if old.result.sustained == new.result.sustained {
         return Finding::Same;
     } else {
         return Finding::Small;
     };
 
     // A test that was capped or disturbed says nothing about higher rates.
-    if cap(lower).is_some() || lower.was_disturbed() { Finding::NotEvaluated } else { finding }
+    if cap(lower.result).is_some() || lower.result.was_disturbed() {
+        Finding::NotEvaluated
+    } else if have_the_same_curve(lower, higher, CURVE_TOLERANCE_FRACTION * min_effect) {
+        Finding::NotSignificant
+    } else {
+        finding
+    }
 }
 
 /// Whether the breaking point of `one` is clearly below that of `other`. The geometric midpoints of the two
@@ -246,7 +270,12 @@ fn fails_earlier(one: &LoadResult, other: &LoadResult, min_effect: f64) -> bool 
     middle < other_middle * (1.0 - min_effect) && middle < other_low && high < other_middle
 }
 
-fn evaluate(thresholds: &[Threshold], pairs: &[Pair<'_>], changes: &[RateChange]) -> Outcomes {
+fn evaluate(
+    thresholds: &[Threshold],
+    tests: Sides<&Summary>,
+    pairs: &[Pair<'_>],
+    changes: &[RateChange],
+) -> Outcomes {
     let selects = |threshold: &Threshold, (_, pair): &Pair<'_>| {
         pair.new.point.is_selected(&pair.new.variant, threshold.selector())
     };
@@ -256,18 +285,13 @@ fn evaluate(thresholds: &[Threshold], pairs: &[Pair<'_>], changes: &[RateChange]
         let metric = threshold.metric();
         let checks = pairs.iter().filter(|pair| selects(threshold, pair)).map(|(name, pair)| {
             let Sides { old, new } = pair.map(|test| test.number(metric).map(Value::exact));
-            let (value, unit) = match threshold.is_change() {
-                true => (old.zip(new).map(|(old, new)| change(old, new)), Unit::Fraction),
-                false => (new, metric.unit),
-            };
-            Check::new(
-                name.clone(),
-                value.is_some_and(|value| threshold.accepts(value.number, false)),
-                value,
-                unit,
-            )
+            if threshold.is_change() {
+                return Check::of_change(name.clone(), threshold, old, new);
+            }
+            let passed = new.is_some_and(|value| threshold.accepts(value.number, false));
+            Check::new(name.clone(), passed, new, metric.unit)
         });
-        outcomes.add_threshold(&metric.name(), ThresholdResult::new(threshold, checks.collect()));
+        outcomes.add_threshold(metric, ThresholdResult::new(threshold, checks.collect()));
     }
 
     let safety = Metric::all().filter(|metric| metric.regression_rule() == Some(RegressionRule::Safety));
@@ -281,7 +305,7 @@ fn evaluate(thresholds: &[Threshold], pairs: &[Pair<'_>], changes: &[RateChange]
             let Sides { old, new } = pair.1;
             let regressed_value = match metric {
                 metric::SUSTAINED => (rate.finding == Finding::Worse).then_some(new.sustained),
-                metric::CONVERGENCE_LIMIT => raised_limit(pair.1),
+                metric::CONVERGENCE_LIMIT => raised_limit(with_steps(tests, pair.1)),
                 _ => new.number(metric).filter(|count| *count > tolerated_losses(pair.1, metric)),
             };
             let failure = |value: Option<f64>| {
@@ -297,12 +321,6 @@ fn evaluate(thresholds: &[Threshold], pairs: &[Pair<'_>], changes: &[RateChange]
         outcomes.add_vanished(&metric.name(), vanished);
     }
     outcomes
-}
-
-/// The new convergence limit, if it rose too much. The shared one alone would hide a slowdown of a fast variant.
-fn raised_limit(pair: Sides<&LoadResult>) -> Option<f64> {
-    let limits = [pair.map(|test| test.convergence_limit), pair.map(|test| test.own_convergence_limit)];
-    limits.into_iter().find_map(|Sides { old, new }| (new? > old? * (1.0 + LIMIT_TOLERANCE)).then_some(new?))
 }
 
 /// Twice the old losses per write, plus three standard deviations of a Poisson count. That is 0 if the old test lost

@@ -7,12 +7,12 @@
 
 use itertools::Itertools;
 use rumormill_results::{
-    Better, Metric, MetricGroup, Run, Threshold, Unit, Value, main_message_types,
+    Better, GATED_LOSSES, Metric, MetricGroup, Run, Threshold, Unit, Value, main_message_types,
     metric::{self, RegressionRule},
 };
 
 use crate::{
-    ComparedMetric, ComparedPoint, Criteria, Diff, Finding, Sides, VanishedMetric,
+    ComparedMetric, ComparedPoint, Criteria, Diff, Finding, Sides, UnmatchedMetric,
     samples::{MetricTest, paired_runs},
     statistics::benjamini_hochberg,
 };
@@ -28,7 +28,7 @@ const COST_TOLERANCE: f64 = 0.5;
 const SHIFT_TOLERANCE: f64 = 0.25;
 
 /// The significance level, applied after correcting for multiple tests.
-const SIGNIFICANCE: f64 = 0.05;
+pub(crate) const SIGNIFICANCE: f64 = 0.05;
 
 /// Compares the sweep points and variants with matching names.
 pub(crate) fn evaluate(sides: &Sides<Vec<ComparedPoint>>, criteria: &Criteria) -> Diff {
@@ -38,6 +38,7 @@ pub(crate) fn evaluate(sides: &Sides<Vec<ComparedPoint>>, criteria: &Criteria) -
         significance: SIGNIFICANCE,
         rows: Vec::new(),
         vanished: Vec::new(),
+        not_in_baseline: Vec::new(),
     };
 
     for old in &sides.old {
@@ -68,14 +69,15 @@ pub(crate) fn evaluate(sides: &Sides<Vec<ComparedPoint>>, criteria: &Criteria) -
     diff
 }
 
-fn evaluated_metrics(criteria: &Criteria, runs: &Sides<Vec<&Run>>) -> Vec<Metric> {
+fn evaluated_metrics(criteria: &Criteria, runs: &[&Run]) -> Vec<Metric> {
     if !criteria.only.is_empty() {
-        return criteria.only.clone();
+        let losses = if criteria.thresholds.is_empty() { &[][..] } else { &GATED_LOSSES };
+        return criteria.only.iter().chain(losses).copied().unique().collect();
     }
 
     // Costs can only be judged if the code under test has its own processes on both sides.
-    let has_costs = runs.iter().flatten().all(|run| run.metrics.has(metric::MEMORY_PER_NODE));
-    let has_joined = runs.iter().flatten().all(|run| run.conditions.boots_by_joining());
+    let has_costs = runs.iter().all(|run| run.metrics.has(metric::MEMORY_PER_NODE));
+    let has_joined = runs.iter().all(|run| run.conditions.boots_by_joining());
     let is_judged = |metric: &Metric| match metric.regression_rule() {
         None => false,
         Some(RegressionRule::Cost) => has_costs,
@@ -106,14 +108,18 @@ impl Diff {
     fn add_point(&mut self, points: Sides<&ComparedPoint>, criteria: &Criteria) {
         for name in points.old.variant_names() {
             let all_runs = points.map(|point| point.runs_of(name));
-            let evaluated = &evaluated_metrics(criteria, &all_runs);
+            let evaluated = &evaluated_metrics(criteria, &[&all_runs.old[..], &all_runs.new].concat());
             let runs = paired_runs(&all_runs);
             self.count_runs(runs.as_ref().map(Vec::len));
 
-            for &metric in evaluated.iter().filter(|&&metric| has_vanished(metric, &all_runs)) {
-                let point = points.old.name.clone();
-                self.vanished.push(VanishedMetric { point, variant: name.to_owned(), metric });
-            }
+            let unmatched =
+                |metric| UnmatchedMetric { point: points.old.name.clone(), variant: name.to_owned(), metric };
+            let vanished = evaluated.iter().copied().filter(|&metric| has_vanished(metric, &all_runs));
+            self.vanished.extend(vanished.map(unmatched));
+
+            let named = criteria.thresholds_of(points.new, name).map(Threshold::metric);
+            let wanted = evaluated_metrics(criteria, &all_runs.new).into_iter().chain(named).unique();
+            self.not_in_baseline.extend(wanted.filter(|&metric| is_new(metric, &all_runs)).map(unmatched));
 
             for metric in listed_metrics(evaluated, criteria, &[&runs.old[..], &runs.new].concat()) {
                 if evaluated.contains(&metric)
@@ -149,7 +155,10 @@ impl Diff {
             _ if is_tolerated_cost => Finding::Small,
             None => Finding::TooFewRuns,
             // The smaller side is only a lower bound, so not even the direction of the change is known.
-            Some(_) if samples.is_order_unknown => Finding::NotEvaluated,
+            Some(_) if samples.is_order_unknown => {
+                row.is_order_unknown = true;
+                Finding::NotEvaluated
+            }
             // Counts vary so much that a t-test could miss a failure that occurs in every run of one side.
             Some(_) if samples.fails_on_one_side_only => row.direction(),
             Some(test) => {
@@ -182,6 +191,12 @@ fn new_violation(metric: Metric, runs: &Sides<Vec<&Run>>) -> Option<Sides<Value>
         Value { is_lower_bound, ..Value::mean(&counts) }
     });
     (means.old.number == 0.0 && means.new.number > 0.0).then_some(means)
+}
+
+/// Whether only the new runs have a metric. A safety violation needs no baseline.
+fn is_new(metric: Metric, runs: &Sides<Vec<&Run>>) -> bool {
+    let is_measured = runs.as_ref().map(|side| side.iter().any(|run| run.metrics.has(metric)));
+    is_measured.new && !is_measured.old && new_violation(metric, runs).is_none()
 }
 
 /// Whether an old value means that the new side must have the metric too. A library only reports `lost-keys` if

@@ -1,27 +1,38 @@
 //! Merges both sides into one summary with `old` and `new` rows, for its conditions, warnings and charts.
 
-use rumormill_results::{Invocation, Report, Status, Summary, SummaryBuilder, SummaryKind};
+use std::path::Path;
 
-use crate::{ComparedPoint, Comparison, Sides, sides::row_name};
+use rumormill_results::{Invocation, Report, Run, Status, Summary, SummaryBuilder, SummaryKind};
 
-/// Summarizes both sides without evaluating them.
-pub(crate) fn collect(sides: &Sides<Vec<ComparedPoint>>) -> Report {
+use crate::{ComparedPoint, Comparison, SavedRun, Sides, sides::row_name};
+
+/// Adds the histograms and the time series in a directory to its run.
+pub type ReadRecording<'a> = &'a dyn Fn(&mut Run, &Path);
+
+/// Summarizes both sides without evaluating them. Each run's histograms are merged before the next are read.
+pub(crate) fn collect(sides: &Sides<Vec<ComparedPoint>>, read_recording: ReadRecording<'_>) -> Report {
     let mut plan = Vec::new();
     let mut runs = Vec::new();
     for (side, points) in [("old", &sides.old), ("new", &sides.new)] {
         for point in points {
-            for mut run in point.runs.iter().cloned() {
-                let name = side_name(side, point, &run.labels.variant);
-                run.labels.variant.clone_from(&name);
-                plan.push((point.point.clone(), name, run.seed));
-                runs.push(run);
+            for variant in point.variant_names() {
+                let name = side_name(side, point, variant);
+                for saved in point.saved.iter().filter(|saved| saved.run.labels.variant == variant) {
+                    plan.push((point.point.clone(), name.clone(), saved.run.seed));
+                    runs.push((name.clone(), saved));
+                }
             }
         }
     }
 
     let mut builder = SummaryBuilder::new("diff", Invocation::default(), plan);
-    for (index, run) in runs.iter().enumerate() {
-        builder.add(index, run);
+    for (index, (name, SavedRun { run, directory })) in runs.into_iter().enumerate() {
+        let mut run = run.clone();
+        run.labels.variant = name;
+        if let Some(directory) = directory {
+            read_recording(&mut run, directory);
+        }
+        builder.add(index, &run);
     }
 
     let mut report = builder.report();

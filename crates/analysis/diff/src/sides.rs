@@ -1,8 +1,38 @@
 //! The two sides of a comparison, and their runs.
 
+use std::path::PathBuf;
+
 use itertools::Itertools;
-use rumormill_results::{Parameter, Point, Run};
+use rumormill_results::{Origin, Parameter, Point, Run};
 use rumormill_scenario::Matrix;
+
+/// A run without its histograms and time series, which take a hundred times its memory.
+#[derive(Clone, Debug)]
+pub struct SavedRun {
+    /// The content of its `result.json`.
+    pub run: Run,
+    /// Where the rest is saved, if anywhere.
+    pub directory: Option<PathBuf>,
+}
+
+impl SavedRun {
+    /// Drops the scenario and the breakdowns, which a comparison only takes from the first run of a row.
+    pub fn keep_only_as_repetition(&mut self) {
+        let Run { origin, details, .. } = &mut self.run;
+        *origin = Origin::default();
+        details.faults = Vec::new();
+        details.stages = Vec::new();
+        details.anomalies = Vec::new();
+        details.zones.clear();
+        details.fleet = None;
+    }
+}
+
+impl From<Run> for SavedRun {
+    fn from(run: Run) -> Self {
+        Self { run, directory: None }
+    }
+}
 
 /// The runs at one sweep point, or all runs of a result without a sweep.
 #[derive(Clone, Debug, Default)]
@@ -12,7 +42,7 @@ pub struct ComparedPoint {
     /// The values of the swept parameters.
     pub point: Point,
     /// The runs of all variants and seeds.
-    pub runs: Vec<Run>,
+    pub saved: Vec<SavedRun>,
     /// What its side is called, unless that is `old` or `new`.
     pub side_name: Option<String>,
 }
@@ -24,19 +54,18 @@ pub(crate) fn row_name(point: &str, variant: &str) -> String {
 
 impl ComparedPoint {
     /// Groups runs by their point. A run that lacks a swept key is listed under each of its values.
-    pub fn group(runs: impl IntoIterator<Item = Run>) -> Vec<Self> {
-        let runs = Vec::from_iter(runs);
-        let parameters = Parameter::varied_by(runs.iter().map(|run| &run.labels.point));
+    pub fn group(runs: Vec<SavedRun>) -> Vec<Self> {
+        let parameters = Parameter::varied_by(runs.iter().map(|saved| &saved.run.labels.point));
 
         let mut points: Vec<Self> = Vec::new();
-        for run in runs {
-            for point in completions(&run.labels.point, &parameters) {
+        for saved in runs {
+            for point in completions(&saved.run.labels.point, &parameters) {
                 match points.iter_mut().find(|group| group.point == point) {
-                    Some(group) => group.runs.push(run.clone()),
+                    Some(group) => group.saved.push(saved.clone()),
                     None => points.push(Self {
                         name: point.to_string(),
                         point,
-                        runs: vec![run.clone()],
+                        saved: vec![saved.clone()],
                         side_name: None,
                     }),
                 }
@@ -45,14 +74,24 @@ impl ComparedPoint {
         points
     }
 
+    /// The runs of all variants and seeds.
+    pub fn runs(&self) -> impl Iterator<Item = &Run> {
+        self.saved.iter().map(|saved| &saved.run)
+    }
+
     /// The names of the variants.
     pub fn variant_names(&self) -> impl Iterator<Item = &str> {
-        self.runs.iter().map(|run| run.labels.variant.as_str()).unique()
+        self.runs().map(|run| run.labels.variant.as_str()).unique()
+    }
+
+    /// The first run of a variant, which has its scenario.
+    pub(crate) fn first_run_of(&self, variant: &str) -> Option<&Run> {
+        self.runs().find(|run| run.labels.variant == variant)
     }
 
     /// The runs of a variant, ordered by seed.
     pub(crate) fn runs_of(&self, variant: &str) -> Vec<&Run> {
-        let mut runs: Vec<_> = self.runs.iter().filter(|run| run.labels.variant == variant).collect();
+        let mut runs: Vec<_> = self.runs().filter(|run| run.labels.variant == variant).collect();
         runs.sort_by_key(|run| run.seed);
         runs
     }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use rumormill_results::{MetricGroup, Run, Statistic, Threshold, metric};
+use rumormill_results::{LoadResult, MetricGroup, Run, Statistic, Threshold, metric};
 
 use crate::{
     plan::{FIRST_RATE, MIN_LATENCIES, StepPlan},
@@ -11,9 +11,6 @@ use crate::{
 };
 
 const MIN_LIMIT_SECONDS: f64 = 1.0;
-
-/// The limit as a multiple of the p99 at a light load.
-const LIMIT_FACTOR: f64 = 2.0;
 
 /// A short step with a higher p99 is too close to the minimum limit to rely on.
 const FAST: Duration = Duration::from_millis(250);
@@ -83,7 +80,7 @@ impl LightLoad {
         } else if !self.has_kept_up {
             self.back_off(step, plan);
         } else {
-            self.raise_limit((LIMIT_FACTOR * p99.number * 100.0).ceil() / 100.0);
+            self.raise_limit(LoadResult::limit_for(p99.number));
         }
         self.own_limit_seconds = self.limit_seconds;
     }
@@ -96,7 +93,7 @@ impl LightLoad {
 
     /// Whether this p99 would raise the limit, or the size of the state.
     fn sets_assumption(&self, p99_seconds: f64, plan: &StepPlan) -> bool {
-        self.limit_seconds.is_some_and(|limit| LIMIT_FACTOR * p99_seconds > limit)
+        self.limit_seconds.is_some_and(|limit| LoadResult::limit_for(p99_seconds) > limit)
             || plan
                 .growing_state
                 .is_some_and(|state| rewrite_seconds_for(p99_seconds) > state.rewrite_seconds)

@@ -45,6 +45,10 @@ pub(crate) const CONCLUSIVE_WRITES: f64 = 300.0;
 /// writes, because they are fast to simulate.
 const LONG_DELIVERIES: f64 = 90_000.0;
 
+/// The simulated step that sets the limit on the p99 aims for this number of deliveries, with between
+/// [`CONCLUSIVE_WRITES`] and [`LONG_WRITES`] writes. The p99 varies the most in small clusters.
+const CALIBRATION_DELIVERIES: f64 = 10_000.0;
+
 /// The minimum cluster size assumed when converting [`LONG_DELIVERIES`] into writes.
 const MIN_ASSUMED_NODES: usize = 10;
 
@@ -83,6 +87,24 @@ impl StepPlan {
         // With some seeds, more nodes would leave than exist.
         let repetition = next_step.repetition * STEP_LENGTHS + next_step.length as u64;
         with_seed(self.case.seed_of_repetition(repetition)).or_else(|_| with_seed(self.case.run.seed))
+    }
+
+    /// Like [`step_case`](Self::step_case), for a step that measures the latency at a light load.
+    pub(crate) fn calibration_case(
+        &self,
+        next_step: NextStep,
+        latency: Option<Duration>,
+    ) -> Result<Case, Error> {
+        let case = self.step_case(next_step, latency)?;
+        // A short step can't raise the limit above its minimum, and in real time the user would have to wait.
+        if next_step.length == StepLength::Short || !self.is_simulated {
+            return Ok(case);
+        }
+
+        let writes =
+            (CALIBRATION_DELIVERIES / case.cluster.nodes as f64).clamp(CONCLUSIVE_WRITES, LONG_WRITES);
+        let measure = case.phases.measure.max(time_for_writes(writes, next_step.rate));
+        case.derive(|step| step.phases.measure = measure)
     }
 
     /// Whether a step waits for steady traffic, as far as its scenario is concerned. That takes seconds of the
@@ -141,10 +163,7 @@ impl StepPlan {
 
     fn measured_time(&self, next_step: NextStep, latency: Duration) -> Duration {
         let requested_duration = self.case.phases.measure;
-        let time_for = |writes: f64| {
-            let seconds = (writes / next_step.rate).ceil();
-            Duration::from_secs_f64(seconds.min(MAX_LONG_STEP.as_secs_f64()))
-        };
+        let time_for = |writes: f64| time_for_writes(writes, next_step.rate).min(MAX_LONG_STEP);
         let cheap_writes = if self.is_simulated {
             LONG_DELIVERIES / self.case.cluster.nodes.max(MIN_ASSUMED_NODES) as f64
         } else {
@@ -163,8 +182,7 @@ impl StepPlan {
 
         let target_duration = match next_step.length {
             StepLength::Long if self.is_simulated && is_stable => {
-                let seconds = (CONCLUSIVE_WRITES / next_step.rate).ceil();
-                return long_duration.max(Duration::from_secs_f64(seconds));
+                return long_duration.max(time_for_writes(CONCLUSIVE_WRITES, next_step.rate));
             }
             StepLength::Long => return long_duration,
             StepLength::Medium => Duration::from_secs(requested_duration.as_secs() / MEDIUM_DIVISOR)
@@ -174,6 +192,11 @@ impl StepPlan {
         let duration_min = MIN_MEASURE.max(time_for(MIN_WRITES)).max(latency * MIN_LATENCIES);
         target_duration.max(duration_min).min(long_duration)
     }
+}
+
+/// How long this many writes take, in whole seconds.
+fn time_for_writes(writes: f64, writes_per_second: f64) -> Duration {
+    Duration::from_secs_f64((writes / writes_per_second).ceil())
 }
 
 /// Whether a scenario has faults, joins, leaves, proposals or writes at fixed times. Only long steps have

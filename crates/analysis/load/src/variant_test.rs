@@ -107,7 +107,10 @@ impl<'a> VariantTest<'a> {
 
     /// The variant that runs a trial.
     pub(crate) fn variant_for(&self, trial: &Trial) -> Result<Variant, Error> {
-        let mut case = self.plan.step_case(trial.step, self.light_load.latency)?;
+        let mut case = match self.light_load.next {
+            Some(_) => self.plan.calibration_case(trial.step, self.light_load.latency)?,
+            None => self.plan.step_case(trial.step, self.light_load.latency)?,
+        };
         if let Some(resource) = trial.scaled_resource {
             case = with_scaled_resource(&case, resource)?;
         }

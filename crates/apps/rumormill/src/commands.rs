@@ -26,7 +26,7 @@ use rumormill_protocol::Error;
 use crate::{
     backends::programs,
     cases::CaseOptions,
-    exit_code::SUCCESS,
+    exit_code::{self, FAILED, SUCCESS},
     invocation,
     terminal::{interruption, log, output},
 };
@@ -184,22 +184,24 @@ pub(crate) struct CompletionsArgs {
 }
 
 impl CliCommand {
+    /// The options of a command that measures cases.
+    const fn cases(&self) -> Option<&CaseOptions> {
+        match self {
+            Self::Compare(args) => Some(args),
+            Self::Load(args) => Some(&args.cases),
+            Self::Run(args) => Some(&args.cases),
+            _ => None,
+        }
+    }
+
     /// Registers the libraries and programs on the command line. Scenarios are untrusted and can't add any.
     fn register_external_code(&self, registry: &mut Registry) -> Result<(), Error> {
-        let cases = match self {
-            Self::Compare(args) => args,
-            Self::Load(args) => &args.cases,
-            Self::Run(args) => &args.cases,
-            Self::Hunt(hunt::HuntArgs { library, .. }) | Self::Check(check::CheckArgs { library, .. }) => {
-                registry.extend(rumormill_library::all(
-                    library.as_slice(),
-                    Purpose::Test,
-                    &interruption::flag(),
-                ));
-                return Ok(());
-            }
-            _ => return Ok(()),
-        };
+        if let Self::Hunt(hunt::HuntArgs { library, .. }) | Self::Check(check::CheckArgs { library, .. }) =
+            self
+        {
+            registry.extend(rumormill_library::all(library.as_slice(), Purpose::Test, &interruption::flag()));
+        }
+        let Some(cases) = self.cases() else { return Ok(()) };
 
         for recipe in cases.recipes() {
             registry.declare(programs::declaration(&recipe)?);
@@ -226,6 +228,18 @@ pub(crate) fn dispatch(line: &[OsString], registry: &Registry) -> Result<u8, Err
     }
     tracing::info!(version = VERSION, arguments = ?&line[1..], "starting");
 
+    // A measurement removes the earlier report as it begins, but some failures come before that.
+    let junit = command.cases().map(|cases| cases.options.junit.clone()).unwrap_or_default();
+    let outcome = execute(command, registry);
+    if outcome.as_ref().is_err_and(|error| exit_code::for_error(error) == FAILED)
+        && let Err(error) = junit.remove()
+    {
+        output::print_ignored_error(&error);
+    }
+    outcome
+}
+
+fn execute(command: CliCommand, registry: &Registry) -> Result<u8, Error> {
     let mut registry = registry.clone();
     command.register_external_code(&mut registry)?;
     let registry = &registry;

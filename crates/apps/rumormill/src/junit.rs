@@ -9,7 +9,7 @@ use rumormill_sweep::files::{failed, write};
 
 use crate::export_path;
 
-#[derive(Debug, Default, Args)]
+#[derive(Clone, Debug, Default, Args)]
 pub(crate) struct JunitOption {
     /// Write a JUnit XML report with one test per threshold and row
     #[arg(long, hide_short_help = true, value_name = "FILE.xml")]
@@ -23,6 +23,14 @@ impl JunitOption {
             export_path::check("--junit", file, &["xml"])?;
         }
         Ok(())
+    }
+
+    /// Removes an earlier report, so that it can't pass for this command's. A link stays, and its target is emptied.
+    pub(crate) fn remove(&self) -> Result<(), Error> {
+        self.check()?;
+        let Some(file) = self.junit.as_ref().filter(|file| file.is_file()) else { return Ok(()) };
+        let removed = if file.is_symlink() { fs::write(file, "") } else { fs::remove_file(file) };
+        removed.map_err(|error| failed(&format!("failed to remove {}", file.display()), &error))
     }
 
     /// Writes the report, if requested, creating parent directories as needed.

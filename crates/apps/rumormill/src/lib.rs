@@ -17,8 +17,8 @@
 //! To benchmark your own protocol, implement the traits in [`protocol`], add it to a [`Registry`] and call
 //! [`run_command_line`].
 //!
-//! Only this crate and `rumormill-protocol` have a public API. The other `rumormill-*` crates are internal and can
-//! change in any release.
+//! Only this crate, `rumormill-protocol` and `rumormill-standalone` have a public API. The other `rumormill-*` crates
+//! are internal and can change in any release.
 //!
 //! # Internals
 //!

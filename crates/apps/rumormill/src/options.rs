@@ -146,7 +146,8 @@ pub(crate) struct RunOptions {
     /// Fail unless this holds, such as 'detection-p99 <= 15s'
     ///
     /// Exits with code 1 if any row misses the threshold. To check only some rows, add a selector, as in
-    /// 'bandwidth{variant=delta} < 2kB/s'. Thresholds may be repeated and are saved with the scenario. See
+    /// 'bandwidth{variant=delta} < 2kB/s'. Any threshold also requires undelivered, diverged and lost-keys to be zero,
+    /// unless they have their own. Thresholds may be repeated and are saved with the scenario. See
     /// `rumormill keys metrics` for the metric names.
     #[arg(long = "threshold", value_name = "THRESHOLD")]
     pub(crate) thresholds: Vec<String>,
@@ -217,6 +218,12 @@ impl RunOptions {
             builder.add_threshold(threshold.trim())?;
         }
         Ok(builder)
+    }
+
+    /// Whether an option sets the number of runs.
+    pub(crate) fn sets_repetitions(&self) -> bool {
+        self.repetitions.is_some()
+            || self.scenario.set.iter().any(|setting| setting.starts_with("repetitions"))
     }
 
     /// Catches values that were meant for another option, which scenario validation couldn't point to.

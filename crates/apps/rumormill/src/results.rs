@@ -5,6 +5,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use rumormill_diff::SavedRun;
 use rumormill_protocol::Error;
 use rumormill_report::read_histograms;
 use rumormill_results::{Metric, Point, Report, Run, RunEntry, Summary, SummaryKind};
@@ -116,12 +117,6 @@ pub(crate) struct SavedRuns {
     pub(crate) is_complete: bool,
 }
 
-pub(crate) struct SavedRun {
-    /// `None` if the run was saved without its other files.
-    pub(crate) directory: Option<PathBuf>,
-    pub(crate) saved: Run,
-}
-
 /// Reads the runs of a whole result, or a single run. `path` is a directory or its main JSON file.
 pub(crate) fn read_runs(path: &Path) -> Result<SavedRuns, Error> {
     let SavedResult { content, directory } = SavedResult::open(path)?;
@@ -130,7 +125,7 @@ pub(crate) fn read_runs(path: &Path) -> Result<SavedRuns, Error> {
         Content::Summary(summary) => *summary,
         Content::Run(mut run) => {
             run.labels.point = Point::default();
-            return Ok(SavedRuns { runs: vec![SavedRun { directory, saved: *run }], is_complete: true });
+            return Ok(SavedRuns { runs: vec![SavedRun { run: *run, directory }], is_complete: true });
         }
     };
 
@@ -144,7 +139,7 @@ pub(crate) fn read_runs(path: &Path) -> Result<SavedRuns, Error> {
         && let Some(restored) = restore_runs(&summary)
     {
         // Otherwise, `diff` would silently skip the metric.
-        let is_present = |metric| restored.runs.iter().any(|run| run.saved.metrics.has(metric));
+        let is_present = |metric| restored.runs.iter().any(|saved| saved.run.metrics.has(metric));
         let mut expected = Metric::all().filter(|&metric| metric.is_listed() && summary.has(metric));
         if let Some(metric) = expected.find(|&metric| !is_present(metric)) {
             return Err(Error::input(format!("`{}` doesn't list each run's {metric}", path.display()))
@@ -155,13 +150,15 @@ pub(crate) fn read_runs(path: &Path) -> Result<SavedRuns, Error> {
 
     let is_complete = summary.runs.iter().all(|run| run.verdict.is_some() && has_file(run));
     let mut runs = Vec::new();
-    for run in summary.runs {
-        if let Some(directory) = directory_of(&run) {
-            // A resumed sweep may have more parameters than when the run was saved.
-            let mut saved = read_run(&directory.join(RESULT))?;
-            saved.labels.point = run.point;
-            runs.push(SavedRun { directory: Some(directory), saved });
+    for entry in summary.runs {
+        let Some(directory) = directory_of(&entry) else { continue };
+        let mut saved = SavedRun { run: read_run(&directory.join(RESULT))?, directory: Some(directory) };
+        // A resumed sweep may have more parameters than when the run was saved.
+        saved.run.labels.point = entry.point;
+        if entry.repetition > 1 {
+            saved.keep_only_as_repetition();
         }
+        runs.push(saved);
     }
 
     if runs.is_empty() {
@@ -175,8 +172,7 @@ pub(crate) fn read_runs(path: &Path) -> Result<SavedRuns, Error> {
 fn restore_runs(summary: &Summary) -> Option<SavedRuns> {
     let rows: BTreeMap<_, _> = summary.rows.iter().map(|row| (row.name(), row)).collect();
     let restore = |entry: &RunEntry| {
-        let saved = rows.get(&entry.point.row_name(&entry.variant))?.restore_run(entry)?;
-        Some(SavedRun { directory: None, saved })
+        rows.get(&entry.point.row_name(&entry.variant))?.restore_run(entry).map(SavedRun::from)
     };
 
     let runs: Vec<_> = summary.runs.iter().filter_map(restore).collect();

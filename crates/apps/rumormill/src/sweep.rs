@@ -90,6 +90,7 @@ fn measure_and_print(
     if let Some(port) = options.watch.watch {
         monitor.watch(port, plan.case(), &Vec::from_iter(variants))?;
     }
+    options.junit.remove()?;
     let outcome = rumormill_sweep::measure_and_save(&plan, &destination, &mut monitor)?;
     print(outcome, &destination, options, monitor)
 }

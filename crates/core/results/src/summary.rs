@@ -335,9 +335,10 @@ impl Summary {
         if let SummaryKind::Load(tests) = &self.kind { tests } else { &[] }
     }
 
-    /// The absolute thresholds, for charts and tables that show their metrics.
+    /// The user's absolute thresholds, for charts and tables that show their metrics.
     pub fn parsed_thresholds(&self) -> Vec<Threshold> {
-        let all = self.thresholds.iter().filter_map(ThresholdResult::parsed);
+        let all =
+            self.thresholds.iter().filter(|result| !result.is_implied).filter_map(ThresholdResult::parsed);
         all.filter(|threshold| !threshold.is_change()).cloned().collect()
     }
 

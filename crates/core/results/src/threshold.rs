@@ -4,9 +4,12 @@ mod check;
 
 use rumormill_protocol::Error;
 
-use crate::{Better, Metric, MetricGroup, Run, Unit, metric};
+use crate::{Better, Metric, MetricGroup, Run, Unit, Value, metric};
 
 pub use self::check::*;
+
+/// Once there is any threshold, these counts must be zero, unless they have a threshold of their own.
+pub const GATED_LOSSES: [Metric; 3] = [metric::UNDELIVERED, metric::DIVERGED, metric::LOST_KEYS];
 
 /// A bound on a metric, or on its change between two results (`bandwidth <= +10%`).
 #[derive(Clone, Debug, PartialEq, derive_more::Display)]
@@ -130,6 +133,15 @@ impl Threshold {
         }
     }
 
+    /// Whether the change from `old` to `new` passes, or `None` if that depends on the true value of a lower bound.
+    fn accepts_change(&self, old: Value, new: Value) -> Option<bool> {
+        let change = new.change_from(old).number;
+        let least = if old.is_lower_bound { -1.0 } else { change };
+        let most = if new.is_lower_bound { f64::INFINITY } else { change };
+        let is_accepted = self.accepts(least, false);
+        (is_accepted == self.accepts(most, false)).then_some(is_accepted)
+    }
+
     /// Whether a single run passes, or `None` if it didn't measure the metric.
     pub fn is_met_by(&self, run: &Run) -> Option<bool> {
         run.metrics.get(self.metric).map(|value| self.accepts(value.number, value.is_lower_bound))
@@ -210,6 +222,25 @@ mod tests {
     fn a_lower_bound_can_only_prove_that_a_value_is_large() {
         assert!(!parse("convergence < 1h").accepts(1.0, true));
         assert!(parse("convergence > 1ms").accepts(1.0, true));
+    }
+
+    #[test]
+    fn a_change_is_judged_only_if_every_possible_value_agrees() {
+        let exact = Value::exact;
+        let at_least = |number| Value { is_lower_bound: true, ..exact(number) };
+        for (old, new, expected) in [
+            (exact(10.0), exact(10.5), Some(true)),
+            (exact(0.0), exact(0.0), Some(true)),
+            (exact(0.0), exact(1.0), Some(false)),
+            (exact(10.0), at_least(9.0), None),
+            (exact(10.0), at_least(12.0), Some(false)),
+            (at_least(10.0), exact(9.0), Some(true)),
+            (at_least(10.0), exact(12.0), None),
+            (at_least(10.0), at_least(10.0), None),
+        ] {
+            assert_eq!(parse("recovery <= +10%").accepts_change(old, new), expected, "{old:?} {new:?}");
+            assert_eq!(parse("recovery > +10%").accepts_change(old, new), expected.map(|passes| !passes));
+        }
     }
 
     #[test]

@@ -8,7 +8,7 @@ use rumormill_results::{Run, Statistic, Threshold, VerdictStatus};
 use rumormill_scenario::Protocols;
 
 use super::*;
-use crate::{Comparison, Conclusion, InvalidResults};
+use crate::{Comparison, Conclusion, InvalidResults, SavedRun};
 
 /// A run of 10 nodes with this bandwidth.
 fn run(seed: u64, bandwidth: f64) -> Run {
@@ -29,7 +29,11 @@ fn bandwidth_finding(old: Vec<Run>, new: Vec<Run>) -> Finding {
 }
 
 fn single_point(runs: Vec<Run>) -> Vec<ComparedPoint> {
-    vec![ComparedPoint { runs, ..ComparedPoint::default() }]
+    ComparedPoint::group(runs.into_iter().map(SavedRun::from).collect())
+}
+
+fn comparison(sides: Sides<Vec<ComparedPoint>>, criteria: &Criteria) -> Result<Comparison, InvalidResults> {
+    Comparison::of_results(sides, criteria, &Protocols::default(), &|_, _| {})
 }
 
 fn compare(
@@ -38,8 +42,7 @@ fn compare(
     min_effect: Option<f64>,
 ) -> Result<Diff, InvalidResults> {
     let criteria = Criteria { min_effect, ..Criteria::default() };
-    Comparison::of_results(&Sides { old, new }, &criteria, &Protocols::default())
-        .map(|comparison| comparison.diff)
+    comparison(Sides { old, new }, &criteria).map(|comparison| comparison.diff)
 }
 
 fn diff_runs(old: Vec<Run>, new: Vec<Run>, min_effect: Option<f64>) -> Diff {
@@ -60,9 +63,7 @@ fn different_experiments_and_invalid_results_are_not_evaluated() {
     new.method_version += 1;
     new.conditions.nodes = 20;
     let reasons = |old, new| {
-        let compared =
-            Comparison::of_results(&Sides { old, new }, &Criteria::default(), &Protocols::default())
-                .expect("both are valid");
+        let compared = comparison(Sides { old, new }, &Criteria::default()).expect("both are valid");
         assert_eq!(compared.conclusion, Conclusion::NotComparable);
         compared.settings.experiment_settings
     };
@@ -74,7 +75,7 @@ fn different_experiments_and_invalid_results_are_not_evaluated() {
     assert_eq!(numbers, [10, 20], "{lines:?}");
 
     let named = |name: &str| {
-        vec![ComparedPoint { name: name.into(), runs: vec![old.clone()], ..ComparedPoint::default() }]
+        vec![ComparedPoint { name: name.into(), saved: vec![old.clone().into()], ..ComparedPoint::default() }]
     };
     let lines =
         reasons([named("cluster.nodes=10"), named("cluster.nodes=20")].concat(), named("cluster.nodes=20"));
@@ -106,7 +107,7 @@ fn a_marked_latency_is_not_judged() {
     };
     let conclusion = |machine_delay_us, criteria: &Criteria| {
         let sides = Sides { old: side(30_000, None), new: side(90_000, machine_delay_us) };
-        Comparison::of_results(&sides, criteria, &Protocols::default()).expect("both are valid").conclusion
+        comparison(sides, criteria).expect("both are valid").conclusion
     };
 
     assert_eq!(conclusion(None, &Criteria::default()), Conclusion::Regression);
@@ -261,13 +262,29 @@ fn two_runs_pass_only_if_they_are_identical_or_meet_a_threshold() {
         let sides =
             Sides { old: 100.0, new: bandwidth }.map(|bandwidth| single_point(runs(1, &[bandwidth; 2])));
         let criteria = Criteria { thresholds, ..Criteria::default() };
-        Comparison::of_results(&sides, &criteria, &Protocols::default()).expect("valid").conclusion
+        comparison(sides, &criteria).expect("valid").conclusion
     };
 
     assert_eq!(conclusion(100.0, None), Conclusion::NoRegression);
     assert_eq!(conclusion(101.0, None), Conclusion::TooFewRuns);
     assert_eq!(conclusion(109.0, Some("bandwidth <= +10%")), Conclusion::NoRegression);
     assert_eq!(conclusion(111.0, Some("bandwidth <= +10%")), Conclusion::Regression);
+}
+
+#[test]
+fn a_threshold_does_not_vouch_for_more_losses_in_too_few_runs() {
+    let thresholds = vec![Threshold::parse("bandwidth <= +10%", true).expect("valid")];
+    let criteria = Criteria { thresholds, ..Criteria::default() };
+    for (new, expected) in
+        [(233, Conclusion::TooFewRuns), (5, Conclusion::NoRegression), (4, Conclusion::NoRegression)]
+    {
+        let sides = Sides { old: 5, new }.map(|undelivered| {
+            let mut run = run(1, 600.0);
+            run.metrics.set(metric::UNDELIVERED, undelivered);
+            single_point(vec![run])
+        });
+        assert_eq!(comparison(sides, &criteria).expect("valid").conclusion, expected, "{new}");
+    }
 }
 
 #[test]
@@ -283,7 +300,7 @@ fn a_selected_metric_fails_unless_the_new_side_has_it() {
         });
         let criteria =
             Criteria { only: vec![metric::CONVERGENCE.at(Statistic::Mean)], ..Criteria::default() };
-        Comparison::of_results(&sides, &criteria, &Protocols::default()).expect("valid").conclusion
+        comparison(sides, &criteria).expect("valid").conclusion
     };
 
     assert_eq!(conclusion(10, 10), Conclusion::NoRegression);

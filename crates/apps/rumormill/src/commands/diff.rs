@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use itertools::Itertools;
 use rumormill_coordinator::Registry;
 use rumormill_diff::{
     ComparedPoint, Comparison, Conclusion, Criteria, Failures, InvalidResults, LoadComparison,
@@ -15,8 +16,8 @@ use rumormill_report::{
     histogram_files, summary_files,
 };
 use rumormill_results::{
-    Better, LoadResult, Metric, MetricGroup, Report, Status, Summary, SummaryKind, Threshold, check_selector,
-    metric::NODE_COSTS,
+    Better, LoadResult, Metric, MetricGroup, Report, Run, Status, Summary, SummaryKind, Threshold,
+    check_selector, metric::NODE_COSTS,
 };
 use rumormill_sweep::{Destination, files::result::load_recording};
 use serde::Serialize;
@@ -42,30 +43,32 @@ Examples:
   rumormill diff runs/compare --across variant=full,delta";
 
 pub(crate) const DETAILS: &str = "\
-`diff` checks bandwidth, convergence-mean, convergence-p99, detection-mean, recovery, catch-up,
-catch-up-bytes, join-propagation and, if the cluster boots by joining, boot. It also checks the failure
-counts rejected-writes, undetected and false-positives, and the safety metrics undelivered, diverged,
-lost-keys, disappeared, two-leaders and conflicting-decisions. It fails if one of these metrics or a
-whole row is missing from NEW.
+`diff` checks bandwidth, bandwidth-cross-zone, convergence-mean, convergence-p50, convergence-p99,
+detection-mean, recovery, catch-up, catch-up-bytes, join-propagation, leave-propagation,
+election-latency, decision and, if the cluster boots by joining, boot. It also checks the failure
+counts rejected-writes, undetected, unnoticed-restarts and false-positives, and the safety metrics
+undelivered, diverged, lost-keys, disappeared, two-leaders and conflicting-decisions. It fails if one
+of these metrics or a whole row is missing from NEW, and lists those that are missing from OLD.
 
 A metric regresses if its mean is more than 5% worse and a t-test, paired by seed where the seeds
-match, gives p <= 0.05 after the Benjamini-Hochberg correction. Bandwidth, the two mean latencies,
-join-propagation and boot also regress if they are more than 25% worse and every new run is worse than
-every old one. So does a failure count that is zero in every old run and positive in every new one.
-For a safety metric, a single new run is enough.
+match, gives p <= 0.05 after the Benjamini-Hochberg correction. Both bandwidths, the two mean latencies,
+join-propagation, leave-propagation and boot also regress if they are more than 25% worse and every new
+run is worse than every old one. So does a failure count that is zero in every old run and positive in
+every new one. For a safety metric, a single new run is enough.
 
 The test needs three runs per side. With fewer, `diff` passes identical results and checks
 --threshold, and otherwise exits with code 4.
 
 Load tests are compared by their sustained rates. A drop of more than 15% (25% with real nodes) is a
-regression, and so is new data loss or a rise of more than 25% in the default limit on convergence.
+regression, unless only latency limits both tests and their steps show the same latency at the same
+rate. So is new data loss or a rise of more than 25% in the default limit on convergence.
 
 Exit codes:
   0  No regression
   1  Regression, missing metric or row, or failed threshold
   2  Invalid input
   3  One of the results is invalid
-  4  Too few runs, or the cluster, network or workload differs";
+  4  Too few runs, a threshold that can't be judged, or another cluster, network or workload";
 
 #[derive(Debug, Args)]
 pub(crate) struct DiffArgs {
@@ -140,7 +143,7 @@ fn compare_runs(args: &DiffArgs, min_effect: Option<f64>, registry: &Registry) -
     }
 
     // Without histograms, a tail is that of the worst run, which mustn't be compared with a merged one.
-    let has_histograms = saved.iter().all(|side| side.runs[0].saved.origin.is_complete());
+    let has_histograms = saved.iter().all(|side| side.runs[0].run.origin.is_complete());
     let mut requested =
         criteria.thresholds.iter().map(Threshold::metric).chain(criteria.only.iter().copied());
     if !has_histograms && let Some(metric) = requested.find(|metric| !metric.is_listed()) {
@@ -148,17 +151,27 @@ fn compare_runs(args: &DiffArgs, min_effect: Option<f64>, registry: &Registry) -
             .hint("pass the whole result directories, or choose a metric of runs.csv"));
     }
 
-    let old = points(&saved[0], &criteria, has_histograms);
+    // The charts of a sweep don't use its histograms.
+    let is_sweep = |side: &SavedRuns| !side.runs.iter().map(|saved| &saved.run.labels.point).all_equal();
+    let needs_histograms = !saved.iter().all(is_sweep) || !criteria.thresholds.is_empty();
+    let read_recording = |run: &mut Run, directory: &Path| {
+        if has_histograms
+            && needs_histograms
+            && let Err(error) = load_recording(run, directory)
+        {
+            output::print_warning(&format!("ignoring the histograms in {}: {error}", directory.display()));
+        }
+    };
+
+    let mut sides = saved.into_iter().map(|side| ComparedPoint::group(side.runs));
+    let old = sides.next().unwrap_or_default();
     let compared = if let Some(settings) = &args.across {
         let sides = split_by_setting(&old, settings)
             .map_err(|error| error.context(format!("--across {settings}")))?;
-        Comparison::of_settings(&sides, &criteria, registry.protocols())
+        Comparison::of_settings(sides, &criteria, registry.protocols(), &read_recording)
     } else {
-        Comparison::of_results(
-            &Sides { old, new: points(&saved[1], &criteria, has_histograms) },
-            &criteria,
-            registry.protocols(),
-        )
+        let sides = Sides { old, new: sides.next().unwrap_or_default() };
+        Comparison::of_results(sides, &criteria, registry.protocols(), &read_recording)
     };
     let comparison = match compared {
         Ok(comparison) => comparison,
@@ -172,7 +185,7 @@ fn compare_runs(args: &DiffArgs, min_effect: Option<f64>, registry: &Registry) -
         check_selector(threshold, threshold.selector(), rows)?;
 
         let metric = threshold.metric();
-        let mut runs = comparison.sides.old.iter().chain(&comparison.sides.new).flat_map(|point| &point.runs);
+        let mut runs = comparison.sides.old.iter().chain(&comparison.sides.new).flat_map(ComparedPoint::runs);
         if NODE_COSTS.contains(&metric) && !runs.any(|run| run.metrics.has(metric)) {
             return Err(unmeasured_cost(threshold, "these results"));
         }
@@ -202,25 +215,6 @@ fn compare_runs(args: &DiffArgs, min_effect: Option<f64>, registry: &Registry) -
         )?;
     }
     Ok(exit_code(comparison.conclusion))
-}
-
-fn points(saved: &SavedRuns, criteria: &Criteria, has_histograms: bool) -> Vec<ComparedPoint> {
-    // The histograms of a sweep can take gigabytes, and its charts don't use them.
-    let needs_histograms =
-        saved.runs.iter().all(|run| run.saved.labels.point == saved.runs[0].saved.labels.point)
-            || !criteria.thresholds.is_empty();
-
-    ComparedPoint::group(saved.runs.iter().map(|run| {
-        let mut measurement = run.saved.clone();
-        if has_histograms
-            && needs_histograms
-            && let Some(directory) = &run.directory
-            && let Err(error) = load_recording(&mut measurement, directory)
-        {
-            output::print_warning(&format!("ignoring the histograms in {}: {error}", directory.display()));
-        }
-        measurement
-    }))
 }
 
 /// Saves the report and returns its location. Only an earlier comparison is replaced.
@@ -286,9 +280,11 @@ fn compare_load_tests(args: &DiffArgs, min_effect: Option<f64>, registry: &Regis
 const fn exit_code(conclusion: Conclusion) -> u8 {
     match conclusion {
         Conclusion::Regression => CHECK_FAILED,
-        Conclusion::NotComparable | Conclusion::TooFewRuns | Conclusion::Marked | Conclusion::Bounded => {
-            NOT_COMPARABLE
-        }
+        Conclusion::NotComparable
+        | Conclusion::TooFewRuns
+        | Conclusion::Marked
+        | Conclusion::Bounded
+        | Conclusion::NotInBaseline => NOT_COMPARABLE,
         Conclusion::NoRegression | Conclusion::NotEvaluated => SUCCESS,
     }
 }

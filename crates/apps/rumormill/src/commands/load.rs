@@ -113,6 +113,10 @@ pub(crate) fn run(args: &LoadArgs, registry: &Registry) -> Result<u8, Error> {
         return Err(Error::input("`load` chooses its own rates and cannot replay the writes of a trace")
             .hint("keep only the membership events, or use `rumormill run`"));
     }
+    // A preset's repetitions are meant for `run`, and the user can't remove them.
+    if options.source.preset.is_some() && !options.sets_repetitions() {
+        builder.remove("repetitions");
+    }
     cases::require_real_time("`load`", &mut builder)?;
     let defaulted_keys: Vec<_> = STATE_KEYS
         .into_iter()
@@ -196,6 +200,7 @@ fn measure_and_print(
         monitor.watch(port, &test.variants[0].case, &Vec::from_iter(test.variants))?;
     }
 
+    options.junit.remove()?;
     let outcome = rumormill_load::measure_and_save(
         test,
         scenario_toml,

@@ -31,7 +31,7 @@ fn bytes_add_up_and_thresholds_see_every_error() {
     check("accounting", 6, harsh_scenarios().prop_map(|scenario| scenario.with(&thresholds)), |scenario| {
         let summary = run(scenario)?.summary();
         let row = &summary.rows[0];
-        prop_assert_eq!(summary.thresholds.len(), counts.len());
+        prop_assert_eq!(summary.parsed_thresholds().len(), counts.len());
         for (metric, threshold) in counts.into_iter().zip(&summary.thresholds) {
             let count = row.metrics.number(metric);
             // An invalid run never passes.
@@ -68,7 +68,7 @@ fn making_a_result_worse_never_turns_fail_into_pass() {
         let mut worse = scenario.with("phases.cool_down = '0s'");
         worse.set("thresholds", failing.clone());
         let summary = run(&worse)?.summary();
-        prop_assert_eq!(summary.thresholds.len(), failing.len());
+        prop_assert_eq!(summary.parsed_thresholds().len(), failing.len());
         for threshold in &summary.thresholds {
             prop_assert!(!threshold.passed, "without a cool-down: {:?}", threshold);
         }

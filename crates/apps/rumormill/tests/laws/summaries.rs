@@ -110,6 +110,12 @@ fn agrees_with_its_runs(scenario: &Scenario) -> TestCaseResult {
         let status = match row.metrics.number(metric::BANDWIDTH) {
             _ if !runs.iter().all(is_valid) => Status::Invalid,
             _ if !scenario.has("thresholds") => Status::Ok,
+            _ if [metric::UNDELIVERED, metric::DIVERGED, metric::LOST_KEYS]
+                .iter()
+                .any(|&loss| row.metrics.count(loss) > 0) =>
+            {
+                Status::Fail
+            }
             // A lower bound can't prove an upper limit.
             _ if row.warns("late-deliveries") => Status::Fail,
             Some(..BANDWIDTH_LIMIT) => Status::Pass,

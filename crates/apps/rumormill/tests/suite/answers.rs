@@ -46,7 +46,7 @@ fn a_row_that_lost_data_is_never_the_answer() {
     let sweep = "run --sync delta --set node.sync_interval=200ms,20s --set phases.cool_down=3s --set phases.crash_round=false \
                  --repetitions 1";
 
-    let text = run(dir, &format!("{sweep} --threshold bandwidth<1MB/s"), 0);
+    let text = run(dir, &format!("{sweep} --threshold bandwidth<1MB/s --threshold undelivered<=1000"), 0);
     let summary = summary(&dir.join("out"));
     assert!(summary.rows[1].number(metric::UNDELIVERED) > 0.0, "{text}");
     assert!(

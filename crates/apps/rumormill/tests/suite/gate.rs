@@ -1,5 +1,9 @@
 //! Thresholds and `diff` fail closed: lost data, a vanished metric or a missing row never passes by default.
 
+mod baselines;
+mod losses;
+mod noise;
+
 use std::{fs, path::Path};
 
 use rumormill_results::{Metric, metric};

@@ -12,8 +12,15 @@ pub fn render(layout: &Layout) -> String {
     let mut tests = Vec::new();
     for result in &layout.thresholds {
         for check in &result.checks {
-            let failure = (!check.passed)
-                .then(|| format!("{} {}: {}", Status::Fail, result.threshold, result.show(check)));
+            let failure = (!check.passed).then(|| {
+                format!(
+                    "{} {}: {}{}",
+                    Status::Fail,
+                    result.threshold,
+                    result.show(check),
+                    result.explanation()
+                )
+            });
             tests.push((format!("{scenario}/{}", check.row), result.threshold.to_string(), failure));
         }
     }

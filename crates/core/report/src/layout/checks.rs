@@ -107,6 +107,7 @@ pub(super) fn threshold(result: &ThresholdResult) -> Notice {
         }
         ([only], _) => format!(": {}", result.show(only)),
         (_, []) => " passes in every row".to_owned(),
+        _ if !result.has_failed() => format!(" is undecided in {} of {rows} rows", failed.len()),
         _ => format!(" fails in {} of {rows} rows", failed.len()),
     };
 
@@ -114,6 +115,7 @@ pub(super) fn threshold(result: &ThresholdResult) -> Notice {
         .iter()
         .filter_map(|check| match &check.missing_samples {
             Some(missing) => Some(format!("because of {}", missing.metric.bare_noun())),
+            None if check.undecided.is_some() => Some(result.show(check)),
             None if check.is_stopped => Some("stopped early".to_owned()),
             None => check.value.is_none().then(|| "not always measured".to_owned()),
         })
@@ -130,5 +132,7 @@ pub(super) fn threshold(result: &ThresholdResult) -> Notice {
     }) {
         outcome += " (median)";
     }
-    Notice::new(Tone::from_passed(result.passed), format!("{}{outcome}", result.threshold))
+    let is_undecided = !result.passed && !result.has_failed();
+    let tone = if is_undecided { Tone::Warning } else { Tone::from_passed(result.passed) };
+    Notice::new(tone, format!("{}{outcome}{}", result.threshold, result.explanation()))
 }

@@ -173,12 +173,12 @@ fn a_row_that_lost_data_fell_behind_or_is_invalid_has_no_ratio_and_no_headline()
 #[test]
 fn thresholds_apply_to_the_aggregate() {
     let runs = [100.0, 300.0]
-        .map(|bandwidth| run("delta", bandwidth).with(|variant| variant.metrics.set(metric::UNDELIVERED, 1)));
+        .map(|bandwidth| run("delta", bandwidth).with(|variant| variant.metrics.set(metric::LOST_WRITES, 1)));
     assert_eq!(report(&runs).summary.status, Status::Ok);
     for (threshold, status, value) in [
         ("bandwidth <= 200B/s", Pass, Some(200.0)),
         ("bandwidth < 200B/s", Fail, Some(200.0)),
-        ("undelivered <= 1", Fail, Some(2.0)),
+        ("lost-writes <= 1", Fail, Some(2.0)),
         ("detection < 1s", Fail, None),
     ] {
         let summary = evaluate(&runs, threshold).summary;
@@ -192,6 +192,17 @@ fn thresholds_apply_to_the_aggregate() {
 
     let summary = evaluate(&[run("delta", 1.0).problem(saturated())], "bandwidth < 1kB/s").summary;
     assert_eq!((summary.status, summary.thresholds[0].passed), (Invalid, false));
+}
+
+#[test]
+fn any_threshold_fails_on_lost_data_unless_it_allows_that() {
+    for loss in [metric::UNDELIVERED, metric::DIVERGED, metric::LOST_KEYS] {
+        let runs = [0, 1].map(|count| run("delta", 1.0).with(|variant| variant.metrics.set(loss, count)));
+        assert_eq!(report(&runs).summary.status, Status::Ok);
+        assert_eq!(evaluate(&runs[..1], "bandwidth < 1kB/s").summary.status, Pass);
+        assert_eq!(evaluate(&runs, "bandwidth < 1kB/s").summary.status, Fail);
+        assert_eq!(evaluate(&runs, &format!("{loss} <= 1")).summary.status, Pass);
+    }
 }
 
 #[test]

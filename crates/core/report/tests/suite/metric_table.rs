@@ -18,9 +18,10 @@ fn each_metric_appears_in_all_tables_and_files_of_its_level() {
     let [page, prometheus, tables @ ..] =
         ["report.html", "metrics.prom", "summary.csv", "runs.csv"].map(|name| file(&report, name));
 
-    let [old, new] = runs.map(|run| ComparedPoint::group([run]));
-    let found = Comparison::of_settings(&Sides { old, new }, &Criteria::default(), &Default::default())
-        .expect("both results are valid");
+    let [old, new] = runs.map(|run| ComparedPoint::group(vec![run.into()]));
+    let found =
+        Comparison::of_settings(Sides { old, new }, &Criteria::default(), &Default::default(), &|_, _| {})
+            .expect("both results are valid");
     let diff = found.markdown(&found.report(Invocation::default()), Detail::AllMetrics);
 
     for metric in Metric::all() {

@@ -52,9 +52,9 @@ macro_rules! metrics {
 //
 // A result omits a row if the subject doesn't report the observation that it needs.
 //
-// `diff` judges the rows that have a rule. Without `at`, the rule applies to the bare name. Most latencies are
-// judged by their means, because the medians jump in whole hops, and convergence also by its p99, because a slow
-// tail barely moves the mean.
+// `diff` judges the rows that have a rule. Without `at`, the rule applies to the bare name. Convergence needs
+// three statistics: the median can jump in whole hops, a few stragglers make the mean noisy, and a slow tail barely
+// moves either.
 metrics! {
     Bandwidth, Bytes {
         /// Bandwidth (sent per node)
@@ -95,7 +95,7 @@ metrics! {
         /// Cluster-wide cross-zone bandwidth
         #[noun("cross-zone bandwidth")]
         #[featured("cross-zone", "bandwidth")]
-        BANDWIDTH_CROSS_ZONE = "bandwidth-cross-zone", Rate, Scalar, Lower, Mean, Listed;
+        BANDWIDTH_CROSS_ZONE = "bandwidth-cross-zone", Rate, Scalar, Lower, Mean, Listed => Shift;
         /// Total bytes sent (kernel count)
         KERNEL_TOTAL = "kernel-total", Bytes, Scalar, Lower, Mean, Detail;
         /// Messages dropped
@@ -125,7 +125,7 @@ metrics! {
         /// Convergence latency
         #[card("Convergence", "until all have a write")]
         CONVERGENCE = "convergence", Seconds, Distribution, Lower, Merged, Main needs WRITES
-            => Shift at Mean, TTest at P99;
+            => Shift at Mean, TTest at P50, TTest at P99;
         /// Undelivered writes
         #[counts("undelivered write", "undelivered writes")]
         #[featured("undelivered", "writes")]
@@ -260,7 +260,8 @@ metrics! {
         /// Leave propagation latency
         #[noun("leave propagation")]
         #[featured("leave known", "to all p50")]
-        LEAVE_PROPAGATION = "leave-propagation", Seconds, Distribution, Lower, Mean, Listed needs CHURN;
+        LEAVE_PROPAGATION = "leave-propagation", Seconds, Distribution, Lower, Mean, Listed needs CHURN
+            => Shift;
     }
 
     Consistency, Times {
@@ -280,7 +281,7 @@ metrics! {
         /// Election latency
         #[noun("election latency")]
         #[featured("election", "latency p50")]
-        ELECTION_LATENCY = "election-latency", Seconds, Distribution, Lower, Mean, Listed;
+        ELECTION_LATENCY = "election-latency", Seconds, Distribution, Lower, Mean, Listed => TTest;
         /// Time without a leader
         #[noun("time without a leader")]
         #[featured("time without", "a leader")]
@@ -299,7 +300,7 @@ metrics! {
         /// Decision latency (all nodes)
         #[noun("decision latency")]
         #[featured("decision", "p50")]
-        DECISION = "decision", Seconds, Distribution, Lower, Mean, Listed;
+        DECISION = "decision", Seconds, Distribution, Lower, Mean, Listed => TTest;
         /// Slots with conflicting decisions
         #[counts("conflicting decision", "conflicting decisions")]
         #[featured("conflicting", "decisions")]

@@ -36,6 +36,12 @@ impl Value {
         Self { stddev, ..Self::exact(number) }
     }
 
+    /// The relative change from `old`. Equal numbers haven't changed, even if they are 0.
+    pub(crate) fn change_from(self, old: Self) -> Self {
+        let number = if old.number == self.number { 0.0 } else { self.number / old.number - 1.0 };
+        Self { number, stddev: None, is_invalid: old.is_invalid || self.is_invalid, ..self }
+    }
+
     /// One standard deviation below and above the number. No metric with a range is negative.
     pub fn range(&self) -> [f64; 2] {
         let stddev = self.stddev.unwrap_or(0.0);

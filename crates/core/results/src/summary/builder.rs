@@ -239,11 +239,7 @@ impl SummaryBuilder {
         }
         summary.warnings = merge_warnings(&named_verdicts);
 
-        summary.thresholds = self
-            .thresholds
-            .iter()
-            .map(|threshold| crate::threshold::evaluate(threshold, &self.thresholds, &mut summary.rows))
-            .collect();
+        summary.thresholds = crate::threshold::evaluate_all(&self.thresholds, &mut summary.rows);
         summary.status = summary.rows.iter().map(|row| row.status).max().unwrap_or(Status::Invalid);
         summary.cheapest_passing = self.cheapest_passing(&summary);
 

@@ -120,6 +120,11 @@ pub enum StepPurpose {
 }
 
 impl LoadResult {
+    /// The limit that a p99 convergence latency at a light load calls for: twice as long, rounded up to 10 ms.
+    pub fn limit_for(p99_seconds: f64) -> f64 {
+        (2.0 * p99_seconds * 100.0).ceil() / 100.0
+    }
+
     /// Whether a metric can appear in `errors`.
     pub fn is_error(metric: Metric) -> bool {
         metric.regression_rule() == Some(metric::RegressionRule::Safety)
@@ -187,6 +192,12 @@ impl Summary {
     /// The last step at the rate that a test reports.
     pub fn reported_step(&self, test: &LoadResult) -> Option<&Row> {
         self.rows.get(test.row?)
+    }
+
+    /// The step whose latency set a convergence limit. `None` if that is the minimum.
+    pub fn light_load_step(&self, limit_seconds: f64) -> Option<&Row> {
+        let limit = |row: &Row| row.metrics.number(metric::CONVERGENCE_P99).map(LoadResult::limit_for);
+        self.rows.iter().find(|row| limit(row) == Some(limit_seconds))
     }
 
     /// The state rule of the test with this index, if its cap applied to a step of the search.

@@ -1,11 +1,14 @@
 //! The outcome of a threshold in each row that it selects.
 
-use std::fmt;
+use std::{collections::BTreeSet, fmt};
 
 use rumormill_protocol::Error;
 use serde::{Deserialize, Serialize};
 
-use crate::{Metric, Metrics, Point, Row, Selector, Status, Threshold, Unit, Value, code, format::pluralize};
+use crate::{
+    GATED_LOSSES, Metric, Metrics, Point, Row, Selector, Status, Threshold, Unit, Value, code,
+    format::pluralize,
+};
 
 /// A threshold's outcome across all rows that it applies to.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -16,12 +19,55 @@ pub struct ThresholdResult {
     pub passed: bool,
     /// One check per selected row.
     pub checks: Vec<Check>,
+    /// Whether the user's other thresholds [imply](GATED_LOSSES) this one.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_implied: bool,
 }
 
 impl ThresholdResult {
     /// Combines the checks of a threshold.
     pub fn new(threshold: impl Into<Requirement>, checks: Vec<Check>) -> Self {
-        Self { threshold: threshold.into(), passed: checks.iter().all(|check| check.passed), checks }
+        let passed = checks.iter().all(|check| check.passed);
+        Self { threshold: threshold.into(), passed, checks, is_implied: false }
+    }
+
+    /// The [implied thresholds](GATED_LOSSES) that fail. Each row is given by its name, its metrics and the
+    /// thresholds that select it.
+    pub fn failed_losses(rows: &[(String, &Metrics, Vec<&Threshold>)]) -> Vec<Self> {
+        let mut results = Vec::new();
+        for metric in GATED_LOSSES {
+            let mut checks = Vec::new();
+            for (name, metrics, thresholds) in rows {
+                let has_own = thresholds.iter().any(|threshold| threshold.metric() == metric);
+                if let Some(value) = metrics.get(metric).filter(|_| !has_own) {
+                    checks.push(Check::new(name.clone(), value.number == 0.0, Some(value), metric.unit));
+                }
+            }
+
+            let threshold =
+                Threshold::parse(&format!("{metric} <= 0"), false).expect("the threshold is valid");
+            results.push(Self { is_implied: true, ..Self::new(&threshold, checks) });
+        }
+        results.retain(|result| !result.passed);
+        results
+    }
+
+    /// Whether some check has failed, rather than being [undecided](Check::undecided).
+    pub fn has_failed(&self) -> bool {
+        self.checks.iter().any(Check::has_failed)
+    }
+
+    /// Why this is checked although the user didn't ask for it, and how to relax it. Otherwise empty.
+    pub fn explanation(&self) -> String {
+        match self.parsed() {
+            Some(threshold) if self.is_implied => {
+                format!(
+                    " (implied by the other thresholds; to allow some, add '{} <= N')",
+                    threshold.metric()
+                )
+            }
+            _ => String::new(),
+        }
     }
 
     /// The user's threshold, unless this is one of `diff`'s own rules.
@@ -31,6 +77,9 @@ impl ThresholdResult {
 
     /// Formats the value of one of the checks, with enough digits to show on which side of the limit it is.
     pub fn show(&self, check: &Check) -> String {
+        if let Some(reason) = check.undecided {
+            return reason.to_string();
+        }
         let Some(number) = check.value else { return "not measured".to_owned() };
         let mut text = match self.parsed() {
             Some(threshold) => check.unit.show_against(number, threshold.limit()),
@@ -112,6 +161,21 @@ pub struct Check {
     /// Set if a latency threshold failed because some events never arrived.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub missing_samples: Option<MissingSamples>,
+    /// Set if `diff` can't tell whether the threshold is met. The check then hasn't passed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub undecided: Option<Undecided>,
+}
+
+/// Why `diff` can't judge a threshold.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, derive_more::Display, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Undecided {
+    /// Only the new result has the metric.
+    #[display("not in the baseline")]
+    NotInBaseline,
+    /// The outcome depends on a value that is only a lower bound.
+    #[display("only a lower bound is known")]
+    LowerBound,
 }
 
 /// Writes that were never delivered, or crashes that were never detected.
@@ -136,7 +200,31 @@ impl Check {
             is_stopped: false,
             insufficient_sample_count: None,
             missing_samples: None,
+            undecided: None,
         }
+    }
+
+    /// Records that there is no verdict on a row.
+    pub fn undecided(row: String, reason: Undecided, unit: Unit) -> Self {
+        Self { undecided: Some(reason), ..Self::new(row, false, None, unit) }
+    }
+
+    /// Checks a relative threshold against the values that the two results have.
+    pub fn of_change(row: String, threshold: &Threshold, old: Option<Value>, new: Option<Value>) -> Self {
+        let unit = Unit::Fraction;
+        let Some(new) = new else { return Self::new(row, false, None, unit) };
+        let Some(old) = old else { return Self::undecided(row, Undecided::NotInBaseline, unit) };
+
+        let change = new.change_from(old);
+        match threshold.accepts_change(old, new) {
+            Some(passes) => Self::new(row, passes && !change.is_invalid, Some(change), unit),
+            None => Self::undecided(row, Undecided::LowerBound, unit),
+        }
+    }
+
+    /// Whether it is known not to pass.
+    pub const fn has_failed(&self) -> bool {
+        !self.passed && self.undecided.is_none()
     }
 
     /// Fails this check of `threshold` if the row has [missing samples](Threshold::missing_samples), unless one
@@ -159,8 +247,34 @@ impl Check {
     }
 }
 
+/// Checks the thresholds and those that they imply, and updates the status of the rows.
+pub(crate) fn evaluate_all(thresholds: &[Threshold], rows: &mut [Row]) -> Vec<ThresholdResult> {
+    let mut results: Vec<_> =
+        thresholds.iter().map(|threshold| evaluate(threshold, thresholds, rows)).collect();
+    if thresholds.is_empty() {
+        return results;
+    }
+
+    let selecting = |row: &Row| {
+        thresholds
+            .iter()
+            .filter(|threshold| row.point.is_selected(&row.variant, threshold.selector()))
+            .collect()
+    };
+    let gated: Vec<_> = rows.iter().map(|row| (row.name(), &row.metrics, selecting(row))).collect();
+    let losses = ThresholdResult::failed_losses(&gated);
+
+    let checks = losses.iter().flat_map(|result| &result.checks);
+    let lossy: BTreeSet<_> = checks.filter(|check| !check.passed).map(|check| &check.row).collect();
+    for row in rows.iter_mut().filter(|row| lossy.contains(&row.name())) {
+        row.status = row.status.max(Status::Fail);
+    }
+    results.extend(losses);
+    results
+}
+
 /// Checks each selected row's aggregate and updates its status. A missing or invalid value fails.
-pub(crate) fn evaluate(threshold: &Threshold, all: &[Threshold], rows: &mut [Row]) -> ThresholdResult {
+fn evaluate(threshold: &Threshold, all: &[Threshold], rows: &mut [Row]) -> ThresholdResult {
     let metric = threshold.metric();
     let mut checks = Vec::new();
     for row in rows.iter_mut().filter(|row| row.point.is_selected(&row.variant, threshold.selector())) {

@@ -20,7 +20,7 @@ macro_rules! preset {
 
 /// The presets, grouped under their headings in `rumormill run --list`.
 pub const PRESETS: [(&str, &[BuiltInScenario]); 3] = [
-    ("Basics", &[preset!("idle"), preset!("writes"), preset!("crash"), preset!("join")]),
+    ("Basics", &[preset!("idle"), preset!("writes"), preset!("crash"), preset!("join"), preset!("gate")]),
     (
         "Churn and failures",
         &[

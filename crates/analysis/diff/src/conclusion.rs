@@ -1,0 +1,263 @@
+//! The overall outcome of a comparison, and the sentences that state it.
+
+use std::collections::BTreeSet;
+
+use itertools::Itertools;
+use rumormill_report::{
+    answer::{Change, Figure, compared_metrics},
+    layout::Tone,
+};
+use rumormill_results::{
+    Metric, MetricGroup, Row, Status, Summary, ThresholdResult, Undecided, Unit, text::list, units,
+};
+use serde::Serialize;
+
+use crate::{ComparedMetric, Comparison, Failures, Finding, Sides, samples::MIN_RUNS};
+
+/// The overall outcome of a comparison.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Conclusion {
+    /// None of the evaluated metrics regressed.
+    NoRegression,
+    /// A metric regressed, a metric or a row vanished, or a threshold failed.
+    Regression,
+    /// Two settings were compared without thresholds, so any trade-off is left to the user.
+    NotEvaluated,
+    /// The results differ in the cluster, the network or the workload.
+    NotComparable,
+    /// The results differ, but there are too few runs to tell a change from noise.
+    TooFewRuns,
+    /// Nothing regressed, but a threshold or `--only` refers to a value that is marked with `!`.
+    Marked,
+    /// Nothing failed, but a lower bound could hide a regression in the bandwidth or in a metric that the user named.
+    Bounded,
+    /// Nothing failed, but a threshold or `--only` names a metric that the old result lacks.
+    NotInBaseline,
+}
+
+impl Conclusion {
+    /// A definite failure outweighs any check that can't be judged.
+    pub(crate) fn from_thresholds(results: &[ThresholdResult]) -> Self {
+        let open: Vec<_> =
+            results.iter().flat_map(|result| &result.checks).filter(|check| !check.passed).collect();
+        let is_undecided = |reason| open.iter().any(|check| check.undecided == Some(reason));
+        if open.is_empty() {
+            Self::NoRegression
+        } else if open.iter().any(|check| check.has_failed() && !check.is_invalid) {
+            Self::Regression
+        } else if is_undecided(Undecided::NotInBaseline) {
+            Self::NotInBaseline
+        } else if is_undecided(Undecided::LowerBound) {
+            Self::Bounded
+        } else {
+            Self::Marked
+        }
+    }
+
+    pub(crate) const fn status(self, has_thresholds: bool) -> Status {
+        match self {
+            Self::NoRegression if has_thresholds => Status::Pass,
+            Self::NoRegression | Self::NotEvaluated => Status::Ok,
+            Self::Regression => Status::Fail,
+            Self::NotComparable | Self::TooFewRuns | Self::Marked | Self::Bounded | Self::NotInBaseline => {
+                Status::Invalid
+            }
+        }
+    }
+
+    /// Why the checks behind this conclusion can't be judged.
+    const fn undecided(self) -> Option<Undecided> {
+        match self {
+            Self::NotInBaseline => Some(Undecided::NotInBaseline),
+            Self::Bounded => Some(Undecided::LowerBound),
+            _ => None,
+        }
+    }
+
+    /// The result in one line. `worse` names the metrics that the table marks as worse.
+    pub(crate) fn describe(self, failures: &Failures, worse: &[String]) -> String {
+        if let Some(reason) = self.undecided()
+            && failures.undecided(reason).next().is_some()
+        {
+            return format!("Undecided: {}", not_compared(failures.undecided(reason).collect(), reason));
+        }
+
+        let text = match self {
+            Self::NoRegression if worse.is_empty() => "No regression",
+            Self::NoRegression => &format!("{} got worse, but all thresholds passed", list(worse)),
+            Self::Regression => &failures.to_string(),
+            Self::NotEvaluated | Self::NotInBaseline => "Not evaluated",
+            Self::TooFewRuns => "Undecided: too few runs to tell a change from noise",
+            Self::Bounded => "Undecided: the bandwidth is only a lower bound",
+            Self::Marked => "Undecided: values marked with ! depend on the machine",
+            Self::NotComparable => "Not comparable: the backend, cluster, network, workload or sweep differs",
+        };
+        text.to_owned()
+    }
+
+    /// How to get a verdict on the checks that have none. Empty for the other conclusions.
+    pub(crate) fn remedy(self, failures: &Failures) -> String {
+        let Some(reason) = self.undecided() else { return String::new() };
+        let metrics: Vec<_> = failures.undecided(reason).collect();
+        let needs_every_write =
+            |metric: &Metric| metric.group == MetricGroup::Convergence && metric.base() != *metric;
+
+        let text = match reason {
+            Undecided::NotInBaseline => "Measure the baseline again, so that it has the metric.",
+            Undecided::LowerBound if metrics.iter().all(|metric| metric.unit == Unit::Rate) => {
+                "Lengthen `--duration` on both sides, so that the last writes spread while bytes are counted."
+            }
+            Undecided::LowerBound if metrics.iter().any(needs_every_write) => {
+                "Lengthen `phases.cool_down` on both sides. If a few writes never arrive, check convergence-p50 instead."
+            }
+            Undecided::LowerBound => {
+                "Lengthen `phases.cool_down` on both sides, so that the runs can finish."
+            }
+        };
+        text.to_owned()
+    }
+}
+
+fn not_compared(metrics: Vec<Metric>, reason: Undecided) -> String {
+    let names = metrics.into_iter().map(Metric::name).unique().collect_vec();
+    let [verb, pronoun] = if names.len() == 1 { ["wasn't", "it"] } else { ["weren't", "them"] };
+    let cause = match reason {
+        Undecided::NotInBaseline => format!("the baseline lacks {pronoun}"),
+        Undecided::LowerBound => reason.to_string(),
+    };
+    format!("{} {verb} compared, because {cause}", list(&names))
+}
+
+impl Comparison {
+    /// The conclusion, including what wasn't compared, and what to do if it is uncertain.
+    pub(crate) fn outcome(&self, summary: &Summary) -> (String, String) {
+        let (mut title, hint) = self.main_outcome(summary);
+        if matches!(self.conclusion, Conclusion::NotEvaluated | Conclusion::NotComparable) {
+            return (title, hint);
+        }
+
+        let only_new = self.diff.not_in_baseline.iter().map(|row| row.metric);
+        let bounded = self.diff.rows.iter().filter(|row| row.is_order_unknown).map(|row| row.metric);
+        for (reason, metrics) in
+            [(Undecided::NotInBaseline, only_new.collect_vec()), (Undecided::LowerBound, bounded.collect())]
+        {
+            let is_named = |metric: &Metric| {
+                self.conclusion.undecided() == Some(reason)
+                    && self.failures.undecided(reason).contains(metric)
+            };
+            let others: Vec<_> = metrics.into_iter().filter(|metric| !is_named(metric)).collect();
+            if !others.is_empty() {
+                title += &format!(". {}", not_compared(others, reason));
+            }
+        }
+        (title, hint)
+    }
+
+    fn main_outcome(&self, summary: &Summary) -> (String, String) {
+        let [old, new] = self.diff.repetitions;
+        let repetitions = if old.min(new) < MIN_RUNS { MIN_RUNS } else { 2 * old.min(new) };
+        let repeat = format!("Measure both sides with `rumormill run --repetitions {repetitions}`");
+
+        let is_worse = |finding| {
+            self.diff.rows.iter().any(|row| row.finding == finding && row.direction() == Finding::Worse)
+        };
+
+        let worse: BTreeSet<_> = self.diff.regressions().map(|row| row.metric.name()).collect();
+        let result = self.conclusion.describe(&self.failures, &Vec::from_iter(worse));
+
+        let (result, hint) = match self.conclusion {
+            Conclusion::Regression => return (self.only_regression().unwrap_or(result), String::new()),
+            Conclusion::NoRegression if self.diff.regressions().next().is_some() => {
+                return (result, String::new());
+            }
+            Conclusion::NoRegression if is_worse(Finding::TooFewRuns) => {
+                ("The thresholds passed, with too few runs to evaluate anything else".to_owned(), repeat)
+            }
+            Conclusion::NoRegression if is_worse(Finding::NotSignificant) => {
+                ("No significant regression, but noise could be hiding one".to_owned(), repeat)
+            }
+            Conclusion::NoRegression if self.diff.rows.iter().any(ComparedMetric::is_marked) => (
+                "No regression, but values marked with ! were not evaluated".to_owned(),
+                "To compare latencies, measure both sides with `rumormill run --on sim`".to_owned(),
+            ),
+            Conclusion::NoRegression => {
+                let gain = self.largest_change(summary).filter(|(change, _)| !change.is_rise());
+                return (gain.map_or(result, |(_, text)| format!("No regression: {text}")), String::new());
+            }
+            Conclusion::NotEvaluated => {
+                let Sides { old, new } = self.side_names();
+                let title = match self.largest_change(summary) {
+                    Some((_, text)) => text,
+                    None if self.is_tie(summary) => {
+                        format!("Neither {old} nor {new} is clearly cheaper or faster")
+                    }
+                    None => format!("Comparison of {old} and {new}"),
+                };
+                (title, "To make this comparison pass or fail, add --threshold or --only".to_owned())
+            }
+            Conclusion::TooFewRuns => {
+                (result, format!("{repeat}, or set a threshold such as --threshold 'bandwidth <= +10%'"))
+            }
+            Conclusion::NotComparable if self.settings.has_other_duration => {
+                (result, "Measure both sides with the same `rumormill run --duration`".to_owned())
+            }
+            conclusion => return (result, conclusion.remedy(&self.failures)),
+        };
+        (result, hint + ".")
+    }
+
+    /// The largest change that is beyond the noise, and a sentence about it. That also names any metric that moves the
+    /// other way.
+    fn largest_change<'a>(&self, summary: &'a Summary) -> Option<(Change<'a>, String)> {
+        let metrics = compared_metrics(summary);
+        let changes = |old, new| metrics.iter().filter_map(move |&metric| Change::between(old, new, metric));
+
+        let pairs = self.pairs(summary).into_iter();
+        let largest =
+            pairs.filter_map(|(place, [old, new])| Some((Change::largest(changes(old, new))?, place)));
+        let (change, place) = largest.max_by(|left, right| left.0.factor().total_cmp(&right.0.factor()))?;
+
+        let opposites =
+            changes(change.from.row, change.to.row).filter(|other| other.is_rise() != change.is_rise());
+        let mut text = change.sentence(Change::largest(opposites).as_ref());
+        if self.sides.new.len() > 1 {
+            text += &format!(" (at {place})");
+        }
+        Some((change, text))
+    }
+
+    /// Whether the sides differ only by noise in everything that rows are compared by.
+    fn is_tie(&self, summary: &Summary) -> bool {
+        let metrics = compared_metrics(summary);
+        self.pairs(summary).iter().all(|(_, [old, new])| {
+            metrics.iter().all(|&metric| {
+                Figure::of(old, metric)
+                    .zip(Figure::of(new, metric))
+                    .is_some_and(|(old, new)| old.is_tied_with(&new))
+            })
+        })
+    }
+
+    /// The old and the new row of each variant, with the name of their point.
+    fn pairs<'a>(&self, summary: &'a Summary) -> Vec<(&str, [&'a Row; 2])> {
+        let mut pairs = Vec::new();
+        for point in &self.sides.new {
+            for variant in point.variant_names() {
+                if let [old, new] = self.summary_rows(summary, &point.name, variant)[..] {
+                    pairs.push((point.name.as_str(), [old, new]));
+                }
+            }
+        }
+        pairs
+    }
+
+    /// The size of the regression, if nothing else failed.
+    fn only_regression(&self) -> Option<String> {
+        let row = self.diff.regressions().find(|row| self.tone(row) == Some(Tone::Bad))?;
+        let failed = self.thresholds.iter().flat_map(|result| &result.checks).filter(|check| !check.passed);
+        let change = units::percent(row.change?.abs());
+        let is_exact = !row.old_is_bound && !row.new_is_bound;
+        (failed.count() == 1 && is_exact).then(|| format!("{} regressed by {change}", row.metric))
+    }
+}

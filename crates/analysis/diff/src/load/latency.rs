@@ -1,0 +1,116 @@
+//! Compares the latencies in the steps of two load tests.
+//!
+//! A search ends on a few steps near its limit, and that limit comes from a single step. Where latency rises slowly
+//! with the rate, their noise moves the outcome a lot, so a difference has to show in the other steps too.
+
+use std::ops::RangeInclusive;
+
+use rumormill_results::{
+    LoadResult, LoadStep, Metric, MetricGroup, Row, Statistic, Summary, Threshold, mean, metric,
+};
+
+use super::LIMIT_TOLERANCE;
+use crate::{Sides, regression::SIGNIFICANCE};
+
+/// A curve is fitted to the steps from this multiple of the highest passing rate to that of the lowest failing one.
+const FITTED_RATES: RangeInclusive<f64> = 0.6..=1.5;
+
+/// A flatter curve says too little about where it reaches the limit.
+const MIN_SLOPE: f64 = 0.1;
+
+/// One load test, and the summary that has its steps.
+#[derive(Clone, Copy)]
+pub(super) struct Test<'a> {
+    pub(super) summary: &'a Summary,
+    pub(super) result: &'a LoadResult,
+}
+
+impl<'a> Test<'a> {
+    fn steps(self) -> impl Iterator<Item = (&'a LoadStep, &'a Row)> {
+        let index = self.summary.load_tests().iter().position(|test| test == self.result);
+        let steps = self.summary.rows.iter().filter_map(|row| Some((row.step.as_ref()?, row)));
+        steps.filter(move |(step, _)| index.is_some_and(|index| step.belongs_to_search(index)))
+    }
+
+    /// The convergence latency that a step must keep, and its limit in seconds.
+    fn latency_limit(self) -> Option<(Metric, f64)> {
+        if let Some(limit) = self.result.convergence_limit {
+            return Some((metric::CONVERGENCE_P99, limit));
+        }
+        let mut thresholds =
+            self.result.step_thresholds.iter().flat_map(|text| Threshold::parse(text, false));
+        let threshold = thresholds.find(|threshold| {
+            let metric = threshold.metric();
+            threshold.is_upper && metric.is_latency() && metric.group == MetricGroup::Convergence
+        })?;
+        Some((threshold.metric(), threshold.limit()))
+    }
+
+    /// Whether every step up to this rate passed, or missed only the limit on latency. Faults rule that out, because
+    /// only some steps have them.
+    fn fails_only_by_latency(self, rate: f64) -> bool {
+        let Some((metric, limit)) = self.latency_limit() else { return false };
+        self.steps().filter(|(step, _)| step.rate <= rate).all(|(step, row)| {
+            let is_slow = row.metrics.exact(metric).is_some_and(|latency| latency > limit);
+            let is_calm = row.cluster().is_some_and(|cluster| cluster.faults.is_empty());
+            is_calm && step.problems.len() == usize::from(is_slow)
+        })
+    }
+
+    /// The rate at which a latency reaches `limit`, from a least-squares line through the logarithms of both.
+    fn rate_at(self, metric: Metric, limit: f64) -> Option<f64> {
+        let lowest = FITTED_RATES.start() * self.result.highest_passing;
+        let highest = FITTED_RATES.end() * self.result.lowest_failing?;
+        let near = self.steps().filter(|(step, _)| (lowest..=highest).contains(&step.rate));
+        let (rates, latencies): (Vec<_>, Vec<_>) =
+            near.filter_map(|(step, row)| Some((step.rate.ln(), row.metrics.number(metric)?.ln()))).unzip();
+
+        let (mean_rate, _) = mean(&rates);
+        let (mean_latency, _) = mean(&latencies);
+        let mut covariance = 0.0;
+        let mut variance = 0.0;
+        for (rate, latency) in rates.iter().zip(&latencies) {
+            covariance += (rate - mean_rate) * (latency - mean_latency);
+            variance += (rate - mean_rate).powi(2);
+        }
+
+        let slope = covariance / variance;
+        (slope.is_finite() && slope > MIN_SLOPE)
+            .then(|| (mean_rate + (limit.ln() - mean_latency) / slope).exp())
+    }
+}
+
+/// Whether only latency kept `lower` from the rate of `higher`, although their curves reach the same limit at rates
+/// that differ by no more than `tolerance`.
+pub(super) fn have_the_same_curve(lower: Test<'_>, higher: Test<'_>, tolerance: f64) -> bool {
+    let Some((metric, limit)) = higher.latency_limit() else { return false };
+    let rates = lower.rate_at(metric, limit).zip(higher.rate_at(metric, limit));
+    lower.fails_only_by_latency(higher.result.highest_passing)
+        && rates.is_some_and(|(lower, higher)| lower >= higher * (1.0 - tolerance))
+}
+
+/// The new convergence limit, if it rose too much. The shared one alone would hide a slowdown of a fast variant.
+pub(super) fn raised_limit(tests: Sides<Test<'_>>) -> Option<f64> {
+    let shared = tests.map(|test| test.result.convergence_limit);
+    let own = tests.map(|test| test.result.own_convergence_limit);
+    for limits in [shared, own] {
+        if let Some((old, new)) = limits.old.zip(limits.new)
+            && comparable_limit(tests, Sides { old, new }).unwrap_or(new) > old * (1.0 + LIMIT_TOLERANCE)
+        {
+            return Some(new);
+        }
+    }
+    None
+}
+
+/// The new limit at the highest percentile that the old one vouches for. The p99 of a few writes is just the slowest
+/// of them, and the slowest of n is below the quantile q with a probability of qⁿ.
+fn comparable_limit(tests: Sides<Test<'_>>, limits: Sides<f64>) -> Option<f64> {
+    let writes = tests.old.summary.light_load_step(limits.old)?.samples.timed_writes as f64;
+    let is_covered =
+        |statistic: &Statistic| statistic.quantile().is_some_and(|q| q.powf(writes) <= SIGNIFICANCE);
+    let statistic = [Statistic::P99, Statistic::P95, Statistic::P90].into_iter().find(is_covered);
+
+    let latency = metric::CONVERGENCE.at(statistic.unwrap_or(Statistic::P50));
+    Some(LoadResult::limit_for(tests.new.summary.light_load_step(limits.new)?.metrics.number(latency)?))
+}

@@ -1,0 +1,105 @@
+//! Any threshold makes lost data fail, and an earlier JUnit report never stands in for a failed command.
+
+use std::{fs, path::Path};
+
+use rumormill_results::{Status, metric};
+use tempfile::TempDir;
+
+use crate::{
+    measured::Measured,
+    support::{command, normalized_stdout, output, summary},
+};
+
+/// foca doesn't repair the writes that a partition has kept from a node, and our own node does.
+const SPLIT: &str = r#"
+    on = "sim"
+    cluster.nodes = 10
+    fault = [{ at = "5s", kind = "partition", nodes = 3, for = "20s" }]"#;
+
+fn dir() -> TempDir {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    fs::write(dir.path().join("split.toml"), SPLIT).expect("writable");
+    dir
+}
+
+#[track_caller]
+fn run(dir: &Path, options: &str, code: i32) -> String {
+    let line = format!("run split.toml --quiet --overwrite --out out {options}");
+    normalized_stdout(&mut command(dir, &line), code)
+}
+
+#[test]
+fn undelivered_writes_fail_any_threshold_unless_they_have_their_own() {
+    let directory = dir();
+    let dir = directory.path();
+    run(dir, "--protocol foca", 0);
+    let lost = summary(&dir.join("out")).rows[0].count(metric::UNDELIVERED);
+    assert!(lost > 0);
+
+    let gated = "--protocol foca --threshold bandwidth<1MB/s --junit junit.xml";
+    let failures = || fs::read_to_string(dir.join("junit.xml")).expect("saved").matches("<failure ").count();
+    let text = run(dir, gated, 1);
+    assert!(text.contains(&format!("✗ undelivered <= 0: {lost} (implied")), "{text}");
+    assert_eq!(failures(), 1);
+    assert!(normalized_stdout(&mut command(dir, "report out"), 0).contains("(implied"));
+
+    run(dir, &format!("{gated} --threshold undelivered<{lost}"), 1);
+    assert_eq!(failures(), 1);
+    run(dir, &format!("{gated} --threshold undelivered<={lost}"), 0);
+    assert_eq!(failures(), 0);
+}
+
+#[test]
+fn a_selector_neither_hides_nor_allows_the_losses_of_another_row() {
+    let directory = dir();
+    let dir = directory.path();
+    let both = "--protocol foca,rumormill";
+    for threshold in ["bandwidth{variant=delta}<1MB/s", "undelivered{variant=delta}<=1000"] {
+        run(dir, &format!("{both} --threshold {threshold}"), 1);
+        let statuses: Vec<_> = summary(&dir.join("out")).rows.iter().map(|row| row.status).collect();
+        assert_eq!(statuses, [Status::Fail, Status::Pass]);
+    }
+    run(dir, &format!("{both} --threshold undelivered{{variant=foca}}<=1000"), 0);
+}
+
+#[test]
+fn diff_tolerates_old_losses_only_with_relative_thresholds() {
+    let directory = dir();
+    let dir = directory.path();
+    run(dir, "--protocol foca", 0);
+    fs::rename(dir.join("out"), dir.join("lossy")).expect("writable");
+    run(dir, "--protocol memberlist", 0);
+
+    for (arguments, code) in [
+        ("lossy lossy --threshold bandwidth<=+10%", 0),
+        ("lossy lossy --threshold bandwidth<1MB/s", 1),
+        ("lossy lossy --threshold bandwidth<1MB/s --threshold undelivered<=+0%", 0),
+        ("out lossy --only bandwidth --threshold bandwidth<=+900%", 1),
+    ] {
+        normalized_stdout(&mut command(dir, &format!("diff {arguments} --markdown")), code);
+    }
+}
+
+#[test]
+fn a_failed_command_removes_the_earlier_junit_report() {
+    let directory = dir();
+    let dir = directory.path();
+    // The first library fails before it has declared anything, and the second in the run.
+    fs::write(dir.join("early.sh"), "exit 1").expect("writable");
+    fs::write(
+        dir.join("late.sh"),
+        "while read -r what time; do case $what in run) [ $time = 0 ] || exit 1; echo at 0;; esac; done",
+    )
+    .expect("writable");
+
+    for (name, library) in [("run", "early"), ("run", "late"), ("load", "late")] {
+        run(dir, "--rate 0 --threshold bandwidth<1MB/s --junit junit.xml", 0);
+        assert_eq!(output(dir, "run --nodes none --junit junit.xml").status.code(), Some(2));
+        assert!(output(dir, "run --on sim --dry-run --junit junit.xml").status.success());
+        assert!(dir.join("junit.xml").exists(), "bad input and a dry run destroy nothing");
+
+        let mut failing = command(dir, &format!("{name} --nodes 3 --junit junit.xml --library"));
+        normalized_stdout(failing.arg(format!("sh {library}.sh")), 5);
+        assert!(!dir.join("junit.xml").exists(), "{name} {library}");
+    }
+}
