@@ -28,7 +28,7 @@ inputs:
     description: Thresholds for individual metrics, one per line, such as "bandwidth <= +10%"
     default: ""
   only:
-    description: Metrics that count besides those with a threshold, such as "bandwidth,detection"
+    description: Metrics that count besides lost data and those with a threshold, such as "bandwidth,detection"
     default: ""
   comment:
     description: Whether to write the result as a comment on the pull request. The job needs "pull-requests" set to "write"

@@ -66,30 +66,16 @@ impl Conclusion {
         }
     }
 
-    /// Why the checks behind this conclusion can't be judged.
-    const fn undecided(self) -> Option<Undecided> {
-        match self {
-            Self::NotInBaseline => Some(Undecided::NotInBaseline),
-            Self::Bounded => Some(Undecided::LowerBound),
-            _ => None,
-        }
-    }
-
     /// The result in one line. `worse` names the metrics that the table marks as worse.
     pub(crate) fn describe(self, failures: &Failures, worse: &[String]) -> String {
-        if let Some(reason) = self.undecided()
-            && failures.undecided(reason).next().is_some()
-        {
-            return format!("Undecided: {}", not_compared(failures.undecided(reason).collect(), reason));
-        }
-
         let text = match self {
             Self::NoRegression if worse.is_empty() => "No regression",
             Self::NoRegression => &format!("{} got worse, but all thresholds passed", list(worse)),
             Self::Regression => &failures.to_string(),
-            Self::NotEvaluated | Self::NotInBaseline => "Not evaluated",
+            Self::NotEvaluated => "Not evaluated",
+            Self::NotInBaseline => "Undecided: the baseline lacks a metric that a threshold names",
             Self::TooFewRuns => "Undecided: too few runs to tell a change from noise",
-            Self::Bounded => "Undecided: the bandwidth is only a lower bound",
+            Self::Bounded => "Undecided: only a lower bound is known",
             Self::Marked => "Undecided: values marked with ! depend on the machine",
             Self::NotComparable => "Not comparable: the backend, cluster, network, workload or sweep differs",
         };
@@ -98,29 +84,27 @@ impl Conclusion {
 
     /// How to get a verdict on the checks that have none. Empty for the other conclusions.
     pub(crate) fn remedy(self, failures: &Failures) -> String {
-        let Some(reason) = self.undecided() else { return String::new() };
-        let metrics: Vec<_> = failures.undecided(reason).collect();
+        let metrics: Vec<_> = failures.undecided(Undecided::LowerBound).collect();
         let needs_every_write =
             |metric: &Metric| metric.group == MetricGroup::Convergence && metric.base() != *metric;
 
-        let text = match reason {
-            Undecided::NotInBaseline => "Measure the baseline again, so that it has the metric.",
-            Undecided::LowerBound if metrics.iter().all(|metric| metric.unit == Unit::Rate) => {
+        let text = match self {
+            Self::NotInBaseline => "Use a baseline that has the metric, or remove the check.",
+            Self::Bounded if metrics.iter().all(|metric| metric.unit == Unit::Rate) => {
                 "Lengthen `--duration` on both sides, so that the last writes spread while bytes are counted."
             }
-            Undecided::LowerBound if metrics.iter().any(needs_every_write) => {
+            Self::Bounded if metrics.iter().any(needs_every_write) => {
                 "Lengthen `phases.cool_down` on both sides. If a few writes never arrive, check convergence-p50 instead."
             }
-            Undecided::LowerBound => {
-                "Lengthen `phases.cool_down` on both sides, so that the runs can finish."
-            }
+            Self::Bounded => "Lengthen `phases.cool_down` on both sides, so that the runs can finish.",
+            _ => "",
         };
         text.to_owned()
     }
 }
 
-fn not_compared(metrics: Vec<Metric>, reason: Undecided) -> String {
-    let names = metrics.into_iter().map(Metric::name).unique().collect_vec();
+fn not_compared(metrics: &[Metric], reason: Undecided) -> String {
+    let names = metrics.iter().map(|metric| metric.name()).unique().collect_vec();
     let [verb, pronoun] = if names.len() == 1 { ["wasn't", "it"] } else { ["weren't", "them"] };
     let cause = match reason {
         Undecided::NotInBaseline => format!("the baseline lacks {pronoun}"),
@@ -132,25 +116,22 @@ fn not_compared(metrics: Vec<Metric>, reason: Undecided) -> String {
 impl Comparison {
     /// The conclusion, including what wasn't compared, and what to do if it is uncertain.
     pub(crate) fn outcome(&self, summary: &Summary) -> (String, String) {
-        let (mut title, hint) = self.main_outcome(summary);
-        if matches!(self.conclusion, Conclusion::NotEvaluated | Conclusion::NotComparable) {
-            return (title, hint);
-        }
+        let (title, hint) = self.main_outcome(summary);
+        let mut only_new = self.failures.undecided(Undecided::NotInBaseline).collect_vec();
+        only_new.extend(self.diff.not_in_baseline.iter().map(|row| row.metric));
+        let mut bounded = self.failures.undecided(Undecided::LowerBound).collect_vec();
+        let open = self.diff.rows.iter().filter(|row| row.is_order_unknown || row.may_hide_traffic());
+        bounded.extend(open.map(|row| row.metric));
 
-        let only_new = self.diff.not_in_baseline.iter().map(|row| row.metric);
-        let bounded = self.diff.rows.iter().filter(|row| row.is_order_unknown).map(|row| row.metric);
-        for (reason, metrics) in
-            [(Undecided::NotInBaseline, only_new.collect_vec()), (Undecided::LowerBound, bounded.collect())]
-        {
-            let is_named = |metric: &Metric| {
-                self.conclusion.undecided() == Some(reason)
-                    && self.failures.undecided(reason).contains(metric)
-            };
-            let others: Vec<_> = metrics.into_iter().filter(|metric| !is_named(metric)).collect();
-            if !others.is_empty() {
-                title += &format!(". {}", not_compared(others, reason));
-            }
-        }
+        let omitted = [(only_new, Undecided::NotInBaseline), (bounded, Undecided::LowerBound)];
+        let omitted = omitted.into_iter().filter(|(metrics, _)| !metrics.is_empty());
+        let omitted = omitted.map(|(metrics, reason)| not_compared(&metrics, reason)).join(". ");
+        let title = match self.conclusion {
+            _ if omitted.is_empty() => title,
+            Conclusion::NotEvaluated | Conclusion::NotComparable => title,
+            Conclusion::NotInBaseline | Conclusion::Bounded => format!("Undecided: {omitted}"),
+            _ => format!("{title}. {omitted}"),
+        };
         (title, hint)
     }
 

@@ -9,14 +9,15 @@ use rumormill_report::{
 };
 use rumormill_results::{
     Check, LimitCause, LoadResult, Metric, Run, Summary, Threshold, ThresholdResult, Value, Warning,
-    format::{NO_VALUE, time, write_rate},
+    format::{NO_VALUE, pluralize, time, write_rate},
     metric::{self, RegressionRule},
+    text::list,
     units,
 };
 use rumormill_scenario::Protocols;
 use serde::Serialize;
 
-use self::latency::{Test, have_the_same_curve, raised_limit};
+use self::latency::{Test, few_writes_in_baseline, have_the_same_curve, raised_limit};
 use crate::{
     Conclusion, Failures, Finding, InvalidResults, SettingDifferences, Sides, comparable::NamePairs,
     failures::Outcomes, regression::must_be_reported_again,
@@ -132,9 +133,31 @@ impl LoadComparison {
         let worse = Vec::from_iter(is_worse.then(|| metric::SUSTAINED.name()));
         layout.status = conclusion.status(!thresholds.is_empty());
         layout.title = conclusion.describe(&failures, &worse);
-        layout.remark = conclusion.remedy(&failures);
+        let remarks = [conclusion.remedy(&failures), unconfirmed(&diff), noisy_baseline(tests, &pairs)];
+        layout.remark = remarks.iter().filter(|remark| !remark.is_empty()).join(" ");
         Ok(Self { conclusion, diff, settings, failures, layout })
     }
+}
+
+/// Explains the changes that the latency curves don't confirm. Empty if there are none.
+fn unconfirmed(diff: &LoadDiff) -> String {
+    let changes = diff.variants.iter().filter(|change| change.finding == Finding::NotSignificant);
+    match &changes.map(|change| change.name.clone()).collect_vec()[..] {
+        [] => String::new(),
+        names => {
+            format!("The latencies in the steps of {} don't confirm the change in the rate.", list(names))
+        }
+    }
+}
+
+fn noisy_baseline(tests: Sides<&Summary>, pairs: &[Pair<'_>]) -> String {
+    let writes = pairs.iter().filter_map(|(_, pair)| few_writes_in_baseline(with_steps(tests, *pair))).min();
+    writes.map_or_else(String::new, |writes| {
+        format!(
+            "The limit on convergence in OLD rests on only {}, so measure it again to catch smaller changes.",
+            pluralize(writes, "write", "writes")
+        )
+    })
 }
 
 fn pairs(tests: Sides<&Summary>) -> Vec<Pair<'_>> {
@@ -259,7 +282,8 @@ fn finding(Sides { old, new }: Sides<Test<'_>>, min_effect: f64) -> Finding {
 }
 
 /// Whether the breaking point of `one` is clearly below that of `other`. The geometric midpoints of the two
-/// ranges must differ by more than `min_effect`, and each must be outside the other range.
+/// ranges must differ by more than `min_effect`, and each must be outside the other range. The sustained rate must be
+/// lower too.
 fn fails_earlier(one: &LoadResult, other: &LoadResult, min_effect: f64) -> bool {
     let [[low, high], [other_low, other_high]] = [one, other].map(|variant| match variant.lowest_failing {
         Some(high) if variant.confirmed => [variant.highest_passing, high],
@@ -267,7 +291,8 @@ fn fails_earlier(one: &LoadResult, other: &LoadResult, min_effect: f64) -> bool 
     });
     let middle = (low * high).sqrt();
     let other_middle = (other_low * other_high).sqrt();
-    middle < other_middle * (1.0 - min_effect) && middle < other_low && high < other_middle
+    let is_apart = middle < other_middle * (1.0 - min_effect) && middle < other_low && high < other_middle;
+    is_apart && one.sustained < other.sustained
 }
 
 fn evaluate(

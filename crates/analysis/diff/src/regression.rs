@@ -66,13 +66,20 @@ pub(crate) fn evaluate(sides: &Sides<Vec<ComparedPoint>>, criteria: &Criteria) -
             row.finding = row.direction();
         }
     }
+
+    // If the new value may be larger than it seems, it can show a regression, but can't rule one out.
+    for row in diff.rows.iter_mut().filter(|row| row.new_is_bound) {
+        if matches!(row.finding, Finding::Same | Finding::Small | Finding::NotSignificant | Finding::Better) {
+            row.finding = Finding::NotEvaluated;
+            row.is_order_unknown = true;
+        }
+    }
     diff
 }
 
 fn evaluated_metrics(criteria: &Criteria, runs: &[&Run]) -> Vec<Metric> {
     if !criteria.only.is_empty() {
-        let losses = if criteria.thresholds.is_empty() { &[][..] } else { &GATED_LOSSES };
-        return criteria.only.iter().chain(losses).copied().unique().collect();
+        return criteria.only.clone();
     }
 
     // Costs can only be judged if the code under test has its own processes on both sides.
@@ -121,6 +128,8 @@ impl Diff {
             let wanted = evaluated_metrics(criteria, &all_runs.new).into_iter().chain(named).unique();
             self.not_in_baseline.extend(wanted.filter(|&metric| is_new(metric, &all_runs)).map(unmatched));
 
+            // `--only` can't hide lost data.
+            let evaluated = &evaluated.iter().copied().chain(GATED_LOSSES).unique().collect_vec();
             for metric in listed_metrics(evaluated, criteria, &[&runs.old[..], &runs.new].concat()) {
                 if evaluated.contains(&metric)
                     && let Some(means) = new_violation(metric, &all_runs)
@@ -227,6 +236,10 @@ fn has_vanished(metric: Metric, runs: &Sides<Vec<&Run>>) -> bool {
                     .new
                     .iter()
                     .any(|run| run.details.is_catch_up_unreported || run.metrics.count(metric::WRITES) == 0)
+        }
+        // `--across` may compare a cluster with zones to one without.
+        _ if metric == metric::BANDWIDTH_CROSS_ZONE => {
+            !in_any.new && runs.new.iter().any(|run| run.conditions.network.zones > 1)
         }
         _ => !in_any.new,
     }

@@ -64,8 +64,11 @@ impl Comparison {
                     .flat_map(|result| &result.checks)
                     .filter(|check| check.row == name);
                 if let Some(row) = find_row(summary, "new", point, variant) {
-                    summary.rows[row].status =
-                        checks.map(|check| Status::from_passed(check.passed)).max().unwrap_or_default();
+                    summary.rows[row].status = checks
+                        .filter(|check| check.undecided.is_none())
+                        .map(|check| Status::from_passed(check.passed))
+                        .max()
+                        .unwrap_or_default();
                 }
             }
         }

@@ -18,6 +18,15 @@ const FITTED_RATES: RangeInclusive<f64> = 0.6..=1.5;
 /// A flatter curve says too little about where it reaches the limit.
 const MIN_SLOPE: f64 = 0.1;
 
+/// The distance from the median to the p90 of a normal distribution, in standard deviations.
+const P90_STDDEVS: f64 = 1.28;
+
+/// A difference of this many standard errors is unlikely to be noise.
+const MIN_ERRORS: f64 = 2.0;
+
+/// With fewer writes, a p99 is simply the maximum.
+const MIN_P99_WRITES: u64 = 100;
+
 /// One load test, and the summary that has its steps.
 #[derive(Clone, Copy)]
 pub(super) struct Test<'a> {
@@ -84,6 +93,11 @@ impl<'a> Test<'a> {
 /// that differ by no more than `tolerance`.
 pub(super) fn have_the_same_curve(lower: Test<'_>, higher: Test<'_>, tolerance: f64) -> bool {
     let Some((metric, limit)) = higher.latency_limit() else { return false };
+    // A line says little about latencies far beyond those of its steps.
+    if lower.latency_limit().is_none_or(|(_, own)| limit > own * (1.0 + LIMIT_TOLERANCE)) {
+        return false;
+    }
+
     let rates = lower.rate_at(metric, limit).zip(higher.rate_at(metric, limit));
     lower.fails_only_by_latency(higher.result.highest_passing)
         && rates.is_some_and(|(lower, higher)| lower >= higher * (1.0 - tolerance))
@@ -95,7 +109,8 @@ pub(super) fn raised_limit(tests: Sides<Test<'_>>) -> Option<f64> {
     let own = tests.map(|test| test.result.own_convergence_limit);
     for limits in [shared, own] {
         if let Some((old, new)) = limits.old.zip(limits.new)
-            && comparable_limit(tests, Sides { old, new }).unwrap_or(new) > old * (1.0 + LIMIT_TOLERANCE)
+            && new > old * (1.0 + LIMIT_TOLERANCE)
+            && is_beyond_noise(tests, Sides { old, new }).unwrap_or(true)
         {
             return Some(new);
         }
@@ -103,14 +118,49 @@ pub(super) fn raised_limit(tests: Sides<Test<'_>>) -> Option<f64> {
     None
 }
 
-/// The new limit at the highest percentile that the old one vouches for. The p99 of a few writes is just the slowest
-/// of them, and the slowest of n is below the quantile q with a probability of qⁿ.
-fn comparable_limit(tests: Sides<Test<'_>>, limits: Sides<f64>) -> Option<f64> {
-    let writes = tests.old.summary.light_load_step(limits.old)?.samples.timed_writes as f64;
+/// Whether a rise of the limit holds even if the old one rests on few writes. `None` if no step set a limit.
+fn is_beyond_noise(tests: Sides<Test<'_>>, limits: Sides<f64>) -> Option<bool> {
+    let old = tests.old.summary.light_load_step(limits.old)?;
+    let new = tests.new.summary.light_load_step(limits.new)?;
+    let latency = |statistic| new.metrics.number(metric::CONVERGENCE.at(statistic));
+
+    // The p99 of a few writes is just the slowest, which is below the quantile q of n writes with a probability of qⁿ.
+    let writes = old.samples.timed_writes as f64;
     let is_covered =
         |statistic: &Statistic| statistic.quantile().is_some_and(|q| q.powf(writes) <= SIGNIFICANCE);
     let statistic = [Statistic::P99, Statistic::P95, Statistic::P90].into_iter().find(is_covered);
+    let tail = latency(statistic.unwrap_or(Statistic::P50))?;
+    if LoadResult::limit_for(tail) > limits.old * (1.0 + LIMIT_TOLERANCE) {
+        return Some(true);
+    }
 
-    let latency = metric::CONVERGENCE.at(statistic.unwrap_or(Statistic::P50));
-    Some(LoadResult::limit_for(tests.new.summary.light_load_step(limits.new)?.metrics.number(latency)?))
+    // The mean of a few writes says more, and the new step shows how much they vary.
+    let (old_mean, old_writes) = pooled_mean(tests.old.summary, old)?;
+    let new_mean = latency(Statistic::Mean)?;
+    let stddev = (latency(Statistic::P90)? - latency(Statistic::P50)?) / P90_STDDEVS;
+    let standard_error = stddev * (old_writes.recip() + (new.samples.timed_writes as f64).recip()).sqrt();
+    Some(new_mean > old_mean * (1.0 + LIMIT_TOLERANCE) && new_mean - old_mean > MIN_ERRORS * standard_error)
+}
+
+/// The mean convergence latency and the number of writes of all steps that a test took at the rate of this one.
+fn pooled_mean(summary: &Summary, step: &Row) -> Option<(f64, f64)> {
+    let test_and_rate = |row: &Row| row.step.as_ref().map(|step| (step.test, step.rate));
+    let mut seconds = 0.0;
+    let mut writes = 0.0;
+    for row in summary.rows.iter().filter(|row| test_and_rate(row) == test_and_rate(step)) {
+        seconds +=
+            row.samples.timed_writes as f64 * row.metrics.number(metric::CONVERGENCE.at(Statistic::Mean))?;
+        writes += row.samples.timed_writes as f64;
+    }
+    Some((seconds / writes, writes))
+}
+
+/// The writes behind the old limit, if the new one has so many more that measuring the baseline again would help.
+pub(super) fn few_writes_in_baseline(tests: Sides<Test<'_>>) -> Option<u64> {
+    let writes = tests.map(|test| {
+        let step = test.summary.light_load_step(test.result.own_convergence_limit?)?;
+        Some(step.samples.timed_writes)
+    });
+    let (old, new) = writes.old.zip(writes.new)?;
+    (old < MIN_P99_WRITES && new >= MIN_P99_WRITES).then_some(old)
 }

@@ -93,7 +93,7 @@ pub(crate) struct DiffArgs {
     /// its metric. May be repeated.
     #[arg(long, value_name = "THRESHOLD")]
     pub(crate) threshold: Vec<String>,
-    /// Check only these metrics, plus those in --threshold
+    /// Check only these metrics, plus those in --threshold and lost data
     #[arg(long, value_name = "METRIC,...", value_delimiter = ',')]
     pub(crate) only: Vec<String>,
     /// Directory for the HTML report [default: a new one in runs/]

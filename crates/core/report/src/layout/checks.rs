@@ -107,6 +107,9 @@ pub(super) fn threshold(result: &ThresholdResult) -> Notice {
         }
         ([only], _) => format!(": {}", result.show(only)),
         (_, []) => " passes in every row".to_owned(),
+        (_, [first, ..]) if matches!(result.threshold, Requirement::NoRegression(_)) && !first.is_invalid => {
+            format!(", but does in {rows} rows")
+        }
         _ if !result.has_failed() => format!(" is undecided in {} of {rows} rows", failed.len()),
         _ => format!(" fails in {} of {rows} rows", failed.len()),
     };

@@ -62,7 +62,7 @@ impl ThresholdResult {
         match self.parsed() {
             Some(threshold) if self.is_implied => {
                 format!(
-                    " (implied by the other thresholds; to allow some, add '{} <= N')",
+                    " (implied by the other thresholds; to allow a total of N, add '{} <= N')",
                     threshold.metric()
                 )
             }

@@ -114,7 +114,7 @@ fn a_metric_that_the_baseline_lacks_is_listed_and_can_not_pass_a_threshold() {
         ("--threshold bandwidth<=+10% --threshold convergence<1ms", 1),
     ] {
         let text = rumormill(dir, &format!("diff old.json new {options}"), code);
-        assert!(text.contains("wasn't compared, because the baseline lacks it"), "{options}: {text}");
+        assert!(text.contains("compared, because the baseline lacks"), "{options}: {text}");
     }
     assert!(rumormill(dir, "diff new old.json", 1).contains("bandwidth-mean vanished"));
 }
@@ -151,7 +151,20 @@ fn a_lower_bound_that_seems_better_is_not_compared() {
     });
 
     assert!(rumormill(dir, "diff new cut.json", 0).contains("detection-mean wasn't compared"));
-    rumormill(dir, "diff new cut.json --only detection-mean", 4);
+    for sides in ["new cut.json", "cut.json cut.json"] {
+        rumormill(dir, &format!("diff {sides} --only detection-mean"), 4);
+    }
+}
+
+#[test]
+fn a_cluster_without_zones_owes_no_cross_zone_bandwidth() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    rumormill(dir.path(), "run --on sim -n 6 -d 5s --topology none,three-zones --runs 1 -q -o both", 0);
+    rumormill(
+        dir.path(),
+        "diff both --across topology=three-zones,none --threshold bandwidth<=+50% --json",
+        0,
+    );
 }
 
 #[test]

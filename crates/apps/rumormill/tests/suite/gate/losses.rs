@@ -75,6 +75,8 @@ fn diff_tolerates_old_losses_only_with_relative_thresholds() {
         ("lossy lossy --threshold bandwidth<1MB/s", 1),
         ("lossy lossy --threshold bandwidth<1MB/s --threshold undelivered<=+0%", 0),
         ("out lossy --only bandwidth --threshold bandwidth<=+900%", 1),
+        ("out lossy --only false-positives", 1),
+        ("out lossy --only false-positives --threshold undelivered<=1000", 0),
     ] {
         normalized_stdout(&mut command(dir, &format!("diff {arguments} --markdown")), code);
     }

@@ -165,6 +165,22 @@ fn diff_compares_each_result_with_a_fresh_one() {
     }
 }
 
+/// Its limit on convergence comes from six writes.
+#[test]
+fn a_noisy_load_baseline_still_tells_a_slowdown_from_none() {
+    let frozen = Frozen::all().into_iter().find(|frozen| frozen.path.ends_with("0.1.0/load-baseline.json"));
+    let frozen = frozen.expect("it is frozen");
+    let dir = frozen.copy();
+    let line = shlex::split(&frozen.summary.invocation.command).expect("a command line");
+    for (interval, code) in [("1s", 0), ("1500ms", 1)] {
+        let mut load = raw_command(dir.path(), "");
+        load.args(&line[1..]).args(["--quiet", "--overwrite", "--out=new", "--interval", interval]);
+        normalized_stdout(&mut load, 0);
+        let text = normalized_stdout(&mut raw_command(dir.path(), "diff old new"), code);
+        assert!(text.contains("rests on only 6 writes"), "{text}");
+    }
+}
+
 #[test]
 fn a_saved_scenario_repeats_its_experiment() {
     for frozen in Frozen::all().iter().filter(|frozen| frozen.path.join(result::SCENARIO).exists()) {
