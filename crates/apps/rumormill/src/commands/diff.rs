@@ -60,8 +60,8 @@ The test needs three runs per side. With fewer, `diff` passes identical results 
 --threshold, and otherwise exits with code 4.
 
 Load tests are compared by their sustained rates. A drop of more than 15% (25% with real nodes) is a
-regression, unless only latency limits both tests and their steps show the same latency at the same
-rate. So is new data loss or a rise of more than 25% in the default limit on convergence.
+regression, and so is new data loss or a rise of more than 25% in the default limit on convergence.
+If only latency limits the new test, the latencies of its steps must confirm the drop.
 
 Exit codes:
   0  No regression

@@ -8,6 +8,8 @@ use crate::layout::{Interval, Table, TableRow};
 /// A table that scrolls sideways if it is too wide. A column with intervals is followed by their plot.
 pub(super) fn render(table: &Table) -> Markup {
     let first_interval = |column: usize| table.rows.iter().find_map(|row| row.cells.get(column)?.interval);
+    let is_plotted: Vec<_> =
+        (0..table.columns.len()).map(|column| first_interval(column).is_some()).collect();
     html! {
         div.scroll { table {
             thead { tr {
@@ -21,26 +23,28 @@ pub(super) fn render(table: &Table) -> Markup {
                 @if row.cells.is_empty() {
                     tr { th scope="rowgroup" colspan=(table.columns.len() + 1) { (row.label) } }
                 } @else {
-                    tr.best[row.is_best] { (cells(row)) }
+                    tr.best[row.is_best] { (cells(row, &is_plotted)) }
                 }
             }
         } }
     }
 }
 
-fn cells(row: &TableRow) -> Markup {
+fn cells(row: &TableRow, is_plotted: &[bool]) -> Markup {
     html! {
         th scope="row" {
             @if let Some(tone) = row.tone { span.(tone_class(row.tone)) { (tone.symbol()) } "\u{a0}" }
             (row.label)
         }
-        @for cell in &row.cells {
+        @for (cell, &has_plot) in row.cells.iter().zip(is_plotted) {
             @let class = tone_class(cell.tone);
             td class=[cell.tone.and(Some(class))] title=[&cell.tooltip] {
                 (cell.text)
                 @if !cell.spread.is_empty() { " " small { (cell.spread) } }
             }
-            @if let Some(interval) = cell.interval { td.plot.(class) title=[&cell.tooltip] { (plot(interval)) } }
+            @if has_plot {
+                td.plot.(class) title=[&cell.tooltip] { @if let Some(interval) = cell.interval { (plot(interval)) } }
+            }
         }
     }
 }
