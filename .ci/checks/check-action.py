@@ -95,7 +95,7 @@ def library(home):
         "a library within its thresholds", compare(home, **given, new="python3 more.py", threshold=thresholds)
     )
 
-    # Only more.py misses this threshold of `run`. Both drop a write if its node writes again before a heartbeat.
+    # Only more.py misses this threshold of `run`. Both gossip only their last ten writes, and lose some.
     options = f"--threshold bandwidth<={1.1 * more.bandwidth('old'):.0f}B/s --threshold undelivered<=1000"
     given = {"kind": "library", "old": "python3 more.py", "options": options, "repetitions": "3"}
     passes("the fix for a missed threshold", compare(home, **given, new="python3 old.py"))
