@@ -114,7 +114,7 @@ compare_10000() {
     [[ -z $quick ]] || nodes=301
     run compare --nodes "$nodes" --rate 1/min/node -d 10s
     save_report
-    screenshot "$scratch/run" compare.png 552
+    screenshot "$scratch/run" compare.png 588
 }
 
 # Every round sends the same state, so a short run is enough.

@@ -3,16 +3,14 @@
 use std::collections::BTreeSet;
 
 use itertools::Itertools;
-use rumormill_report::{
-    answer::{Change, Figure, compared_metrics},
-    layout::Tone,
-};
+use rumormill_report::layout::Tone;
 use rumormill_results::{
-    Metric, MetricGroup, Row, Status, Summary, ThresholdResult, Undecided, Unit, text::list, units,
+    Metric, MetricGroup, Status, Summary, ThresholdResult, Undecided, Unit, significance::MIN_RUNS,
+    text::list, units,
 };
 use serde::Serialize;
 
-use crate::{ComparedMetric, Comparison, Failures, Finding, Sides, samples::MIN_RUNS};
+use crate::{ComparedMetric, Comparison, Failures, Finding};
 
 /// The overall outcome of a comparison.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -163,20 +161,13 @@ impl Comparison {
                 "To compare latencies, measure both sides with `rumormill run --on sim`".to_owned(),
             ),
             Conclusion::NoRegression => {
-                let gain = self.largest_change(summary).filter(|(change, _)| !change.is_rise());
-                return (gain.map_or(result, |(_, text)| format!("No regression: {text}")), String::new());
+                let gain = self.largest_gain(summary);
+                return (gain.map_or(result, |gain| format!("No regression: {gain}")), String::new());
             }
-            Conclusion::NotEvaluated => {
-                let Sides { old, new } = self.side_names();
-                let title = match self.largest_change(summary) {
-                    Some((_, text)) => text,
-                    None if self.is_tie(summary) => {
-                        format!("Neither {old} nor {new} is clearly cheaper or faster")
-                    }
-                    None => format!("Comparison of {old} and {new}"),
-                };
-                (title, "To make this comparison pass or fail, add --threshold or --only".to_owned())
-            }
+            Conclusion::NotEvaluated => (
+                self.contrast(summary),
+                "To make this comparison pass or fail, add --threshold or --only".to_owned(),
+            ),
             Conclusion::TooFewRuns => {
                 (result, format!("{repeat}, or set a threshold such as --threshold 'bandwidth <= +10%'"))
             }
@@ -186,51 +177,6 @@ impl Comparison {
             conclusion => return (result, conclusion.remedy(&self.failures)),
         };
         (result, hint + ".")
-    }
-
-    /// The largest change that is beyond the noise, and a sentence about it. That also names any metric that moves the
-    /// other way.
-    fn largest_change<'a>(&self, summary: &'a Summary) -> Option<(Change<'a>, String)> {
-        let metrics = compared_metrics(summary);
-        let changes = |old, new| metrics.iter().filter_map(move |&metric| Change::between(old, new, metric));
-
-        let pairs = self.pairs(summary).into_iter();
-        let largest =
-            pairs.filter_map(|(place, [old, new])| Some((Change::largest(changes(old, new))?, place)));
-        let (change, place) = largest.max_by(|left, right| left.0.factor().total_cmp(&right.0.factor()))?;
-
-        let opposites =
-            changes(change.from.row, change.to.row).filter(|other| other.is_rise() != change.is_rise());
-        let mut text = change.sentence(Change::largest(opposites).as_ref());
-        if self.sides.new.len() > 1 {
-            text += &format!(" (at {place})");
-        }
-        Some((change, text))
-    }
-
-    /// Whether the sides differ only by noise in everything that rows are compared by.
-    fn is_tie(&self, summary: &Summary) -> bool {
-        let metrics = compared_metrics(summary);
-        self.pairs(summary).iter().all(|(_, [old, new])| {
-            metrics.iter().all(|&metric| {
-                Figure::of(old, metric)
-                    .zip(Figure::of(new, metric))
-                    .is_some_and(|(old, new)| old.is_tied_with(&new))
-            })
-        })
-    }
-
-    /// The old and the new row of each variant, with the name of their point.
-    fn pairs<'a>(&self, summary: &'a Summary) -> Vec<(&str, [&'a Row; 2])> {
-        let mut pairs = Vec::new();
-        for point in &self.sides.new {
-            for variant in point.variant_names() {
-                if let [old, new] = self.summary_rows(summary, &point.name, variant)[..] {
-                    pairs.push((point.name.as_str(), [old, new]));
-                }
-            }
-        }
-        pairs
     }
 
     /// The size of the regression, if nothing else failed.

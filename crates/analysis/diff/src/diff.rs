@@ -1,10 +1,10 @@
 //! The differences between two results, metric by metric.
 
 use derive_more::Display;
-use rumormill_results::{Metric, Unit, Value};
+use rumormill_results::{Metric, Unit, Value, significance::TTest};
 use serde::Serialize;
 
-use crate::{Sides, statistics::TTest};
+use crate::Sides;
 
 /// The differences between two results.
 #[derive(Clone, Debug, PartialEq, Serialize)]

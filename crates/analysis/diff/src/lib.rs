@@ -1,22 +1,21 @@
 //! Regression detection between two results. This crate performs no I/O.
 //!
 //! Start with [`Comparison`]. `comparable` validates both results and finds the settings that differ,
-//! `regression` tests each metric, `thresholds` decides what fails, `conclusion` words the outcome, and `layout`
+//! `regression` tests each metric, `thresholds` decides what fails, `conclusion` and `contrast` word the outcome, and `layout`
 //! renders the resulting [`Diff`]. [`LoadComparison`] is the equivalent for load tests.
 
 mod across;
 mod comparable;
 mod comparison;
 mod conclusion;
+mod contrast;
 mod diff;
 mod failures;
 mod layout;
 mod load;
 mod regression;
 mod report;
-mod samples;
 mod sides;
-mod statistics;
 mod thresholds;
 
 pub use across::split_by_setting;

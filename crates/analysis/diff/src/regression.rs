@@ -9,26 +9,17 @@ use itertools::Itertools;
 use rumormill_results::{
     Better, GATED_LOSSES, Metric, MetricGroup, Run, Threshold, Unit, Value, main_message_types,
     metric::{self, RegressionRule},
+    significance::{
+        COST_TOLERANCE, Correction, Evidence, MetricTest, SIGNIFICANCE, TOLERANCE, judged_metrics,
+        paired_runs,
+    },
 };
 
-use crate::{
-    ComparedMetric, ComparedPoint, Criteria, Diff, Finding, Sides, UnmatchedMetric,
-    samples::{MetricTest, paired_runs},
-    statistics::benjamini_hochberg,
-};
-
-/// The default tolerance, relative to the old value.
-const TOLERANCE: f64 = 0.05;
-
-/// The least tolerance for CPU time and memory, which vary even between identical runs.
-const COST_TOLERANCE: f64 = 0.5;
+use crate::{ComparedMetric, ComparedPoint, Criteria, Diff, Finding, Sides, UnmatchedMetric};
 
 /// The least change that counts without a t-test, which has little power with three runs. Three healthy runs
 /// are all worse than three others one time in 20, but rarely by this much.
 const SHIFT_TOLERANCE: f64 = 0.25;
-
-/// The significance level, applied after correcting for multiple tests.
-pub(crate) const SIGNIFICANCE: f64 = 0.05;
 
 /// Compares the sweep points and variants with matching names.
 pub(crate) fn evaluate(sides: &Sides<Vec<ComparedPoint>>, criteria: &Criteria) -> Diff {
@@ -52,10 +43,8 @@ pub(crate) fn evaluate(sides: &Sides<Vec<ComparedPoint>>, criteria: &Criteria) -
     }
 
     let tested: Vec<_> = diff.rows.iter_mut().filter_map(|row| Some((row.test?, row))).collect();
-    let p_values = benjamini_hochberg(&Vec::from_iter(tested.iter().map(|(test, _)| test.p_value())));
-    // At this level, intervals agree with the corrected p-values (Benjamini and Yekutieli 2005, JASA 100).
-    let discoveries = p_values.iter().filter(|&&p_value| p_value <= SIGNIFICANCE).count().max(1);
-    let level = SIGNIFICANCE * discoveries as f64 / p_values.len() as f64;
+    let Correction { p_values, level } =
+        Correction::new(&Vec::from_iter(tested.iter().map(|(test, _)| test.p_value())));
 
     for ((test, row), corrected) in tested.into_iter().zip(p_values) {
         row.p_value = Some(corrected);
@@ -82,15 +71,7 @@ fn evaluated_metrics(criteria: &Criteria, runs: &[&Run]) -> Vec<Metric> {
         return criteria.only.clone();
     }
 
-    // Costs can only be judged if the code under test has its own processes on both sides.
-    let has_costs = runs.iter().all(|run| run.metrics.has(metric::MEMORY_PER_NODE));
-    let has_joined = runs.iter().all(|run| run.conditions.boots_by_joining());
-    let is_judged = |metric: &Metric| match metric.regression_rule() {
-        None => false,
-        Some(RegressionRule::Cost) => has_costs,
-        Some(_) => metric.group != MetricGroup::Boot || has_joined,
-    };
-    Metric::all().filter(is_judged).collect()
+    judged_metrics(runs, runs.iter().all(|run| run.conditions.boots_by_joining()))
 }
 
 /// The evaluated metrics, followed by those with thresholds and by others that help to explain a change.
@@ -116,8 +97,8 @@ impl Diff {
         for name in points.old.variant_names() {
             let all_runs = points.map(|point| point.runs_of(name));
             let evaluated = &evaluated_metrics(criteria, &[&all_runs.old[..], &all_runs.new].concat());
-            let runs = paired_runs(&all_runs);
-            self.count_runs(runs.as_ref().map(Vec::len));
+            let runs = paired_runs([&all_runs.old, &all_runs.new]);
+            self.count_runs(runs.each_ref().map(Vec::len).into());
 
             let unmatched =
                 |metric| UnmatchedMetric { point: points.old.name.clone(), variant: name.to_owned(), metric };
@@ -130,14 +111,14 @@ impl Diff {
 
             // `--only` can't hide lost data.
             let evaluated = &evaluated.iter().copied().chain(GATED_LOSSES).unique().collect_vec();
-            for metric in listed_metrics(evaluated, criteria, &[&runs.old[..], &runs.new].concat()) {
+            for metric in listed_metrics(evaluated, criteria, &runs.concat()) {
                 if evaluated.contains(&metric)
                     && let Some(means) = new_violation(metric, &all_runs)
                 {
                     let row = ComparedMetric::new(&points.old.name, name, metric, means);
                     self.rows.push(ComparedMetric { finding: Finding::Worse, is_judged: true, ..row });
                 } else if let Some(samples) = MetricTest::new(metric, &runs) {
-                    let row = ComparedMetric::new(&points.old.name, name, metric, samples.means);
+                    let row = ComparedMetric::new(&points.old.name, name, metric, samples.means.into());
                     self.add_row(row, &samples, evaluated);
                 }
             }
@@ -152,25 +133,24 @@ impl Diff {
     /// Adds a row with a provisional finding. Significance is decided later, once all p-values are known.
     fn add_row(&mut self, mut row: ComparedMetric, samples: &MetricTest, evaluated: &[Metric]) {
         let rule = row.metric.regression_rule();
-        let change = row.change.map_or(f64::INFINITY, f64::abs);
+        let change = samples.relative_change();
         let is_tolerated_cost = rule == Some(RegressionRule::Cost) && change <= self.cost_tolerance();
         let has_shifted =
             rule == Some(RegressionRule::Shift) && samples.are_disjoint && change > self.shift_tolerance();
 
         row.is_judged = evaluated.contains(&row.metric);
-        row.finding = match samples.test {
-            _ if !row.is_judged || row.is_marked() => Finding::NotEvaluated,
-            _ if row.old == row.new => Finding::Same,
+        row.finding = match samples.evidence {
+            _ if !row.is_judged => Finding::NotEvaluated,
+            Evidence::Marked => Finding::NotEvaluated,
+            Evidence::Same => Finding::Same,
             _ if is_tolerated_cost => Finding::Small,
-            None => Finding::TooFewRuns,
-            // The smaller side is only a lower bound, so not even the direction of the change is known.
-            Some(_) if samples.is_order_unknown => {
+            Evidence::TooFewRuns => Finding::TooFewRuns,
+            Evidence::OrderUnknown => {
                 row.is_order_unknown = true;
                 Finding::NotEvaluated
             }
-            // Counts vary so much that a t-test could miss a failure that occurs in every run of one side.
-            Some(_) if samples.fails_on_one_side_only => row.direction(),
-            Some(test) => {
+            Evidence::FailsOnOneSide => row.direction(),
+            Evidence::Tested(test) => {
                 // Every tested row takes part in the correction, even if its change is small. Selecting rows by
                 // their outcome would understate the number of tests.
                 row.test = Some(test);

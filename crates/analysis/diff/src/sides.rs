@@ -119,6 +119,12 @@ pub struct Sides<T> {
     pub new: T,
 }
 
+impl<T> From<[T; 2]> for Sides<T> {
+    fn from([old, new]: [T; 2]) -> Self {
+        Self { old, new }
+    }
+}
+
 impl<T> Sides<T> {
     pub(crate) fn map<U>(self, mut convert: impl FnMut(T) -> U) -> Sides<U> {
         Sides { old: convert(self.old), new: convert(self.new) }

@@ -4,30 +4,28 @@
 //! Summary ─► Answer ─► title, main chart, first columns
 //! ```
 //!
-//! An [`Answer`] holds rows, metrics and values. [`Answer::new`] lists the rules that choose one, `figure` decides
-//! what is beyond the noise, `supplement` what to add, `view` what to show, and `wording` has the sentences.
+//! An [`Answer`] holds rows, metrics and values. [`Answer::new`] lists the rules that choose one, `comparison` has
+//! those for several rows, `view` decides what to show, and `wording` has the sentences. Whether two rows differ is
+//! up to [`significance`](rumormill_results::significance).
 
 mod comparison;
 mod event;
 mod figure;
-mod supplement;
-mod sweep;
 mod trouble;
 mod view;
 mod wording;
 
-use itertools::Itertools;
 use rumormill_results::{
-    Check, Headline, Metric, MetricGroup, Parameter, Row, Status, Summary, SummaryKind, Threshold,
-    ThresholdResult, metric,
+    Check, Metric, MetricGroup, Parameter, Row, Status, Summary, SummaryKind, Threshold, ThresholdResult,
+    metric,
 };
 
-pub(crate) use self::{figure::is_clear_winner, sweep::series, view::View};
 pub use self::{
+    comparison::{Claim, Ratio},
     figure::{Change, Figure},
-    supplement::Supplement,
     wording::description,
 };
+pub(crate) use self::{figure::is_clear_winner, view::View};
 use trouble::Trouble;
 
 /// What a result says, and what went wrong on the way.
@@ -36,10 +34,10 @@ pub struct Answer<'a> {
     pub(crate) summary: &'a Summary,
     /// What the title leads with.
     pub finding: Finding<'a>,
-    /// What the finding alone would seem to deny or forget.
-    pub supplement: Option<Supplement<'a>>,
     /// The worst come first.
     troubles: Vec<Trouble<'a>>,
+    /// Whether the mean bandwidth of some row hides its busiest node.
+    has_hub: bool,
 }
 
 /// The main statement of an answer.
@@ -56,50 +54,28 @@ pub enum Finding<'a> {
     BestSetting {
         /// The bandwidth of the cheapest row that passes.
         best: Figure<'a>,
-        /// The others that pass and are within its noise, starting with the cheapest.
-        rivals: Vec<&'a Row>,
+        /// From that row to the next cheapest that passes.
+        next: Option<Change<'a>>,
     },
     /// No healthy row of a search for settings passes.
     NoSetting,
-    /// The first failed check of the first failed threshold.
+    /// The first failed check of a valid row.
     FailedThreshold(&'a ThresholdResult, &'a Check),
-    /// Too few rows are healthy to say anything else, so the troubles are the answer.
+    /// No row is healthy, so the troubles are the answer.
     Unhealthy,
-    /// The rows of `full` at the ends of a numeric parameter, which have its ratio to `delta`.
-    RatioTrend(Parameter, [&'a Row; 2]),
-    /// The largest effect of a parameter.
-    Effect {
-        /// The parameter.
-        axis: Parameter,
-        /// From the smaller number or the earlier choice to the other.
-        change: Change<'a>,
-        /// The same choice for the other of `full` and `delta`, if it moves in the same direction.
-        parallel: Option<Change<'a>>,
-        /// Another metric of the same rows, which moves the other way.
-        opposite: Option<Change<'a>>,
-    },
-    /// No parameter moves these metrics beyond the noise.
-    NoEffect {
-        /// The metrics that could be compared.
-        metrics: Vec<Metric>,
-        /// The lowest and the highest value of the first one, for the variant in which they are furthest apart.
-        extremes: [Figure<'a>; 2],
-    },
-    /// The traffic of full-state gossip as a multiple of delta gossip's.
-    Ratio(&'a Headline),
-    /// One variant beats another.
-    Lead {
-        /// From the loser to the winner.
-        lead: Change<'a>,
-        /// Their traffic, if the lead is in latency and the traffic differs too.
-        traffic: Option<Change<'a>>,
-    },
-    /// The lowest and the highest value of a metric, which may be within the noise.
-    Range([Figure<'a>; 2]),
-    /// The figure that times the faults, churn or boot of a single row.
-    Event(Figure<'a>),
-    /// The bandwidth of a single row, or whichever metric was asked for.
+    /// The figure that times the event of a single row, or else its bandwidth.
     Single(Figure<'a>),
+    /// The lowest and the highest ratio of full-state to delta gossip, which are the same outside a sweep.
+    Ratio([Ratio<'a>; 2]),
+    /// Two variants, or two values of a parameter.
+    Contrast {
+        /// The parameter, unless variants are contrasted.
+        axis: Option<Parameter>,
+        /// One or two metrics of the same rows.
+        claims: Vec<Claim<'a>>,
+    },
+    /// One or two metrics, each from its lowest row to its highest, with no cause and no winner.
+    Range(Vec<Change<'a>>),
     /// Nothing can be claimed, so the title only says what was measured.
     Description,
 }
@@ -107,76 +83,66 @@ pub enum Finding<'a> {
 impl<'a> Answer<'a> {
     /// Applies the first rule that fits.
     pub fn new(summary: &'a Summary) -> Self {
+        let mut healthy = valid_rows(summary);
+        healthy.retain(|row| row.is_healthy());
+
         let finding = match summary.kind {
             SummaryKind::Diff => summary.conclusion.as_deref().map(Finding::Conclusion),
-            _ if !summary.status.is_valid() => Some(Finding::Incomplete),
+            _ if !summary.is_conclusive() => Some(Finding::Incomplete),
             SummaryKind::Load(_) => missed_rate(summary).or(Some(Finding::SustainedRates)),
-            SummaryKind::Runs => best_setting(summary)
-                .or_else(|| failed_threshold(&summary.thresholds))
-                .or_else(|| unhealthy(summary))
-                .or_else(|| sweep::find(summary, None))
-                .or_else(|| comparison::find(summary))
-                .or_else(|| broken_sweep(summary))
-                .or_else(|| single(summary)),
+            SummaryKind::Runs => best_setting(summary, &healthy)
+                .or_else(|| failed_threshold(summary, |_| true))
+                .or_else(|| match healthy[..] {
+                    [] => (!summary.checked_rows().is_empty()).then_some(Finding::Unhealthy),
+                    [row] => single(summary, row),
+                    _ => comparison::ratio(summary, &healthy)
+                        .or_else(|| comparison::find(summary, &healthy, &[])),
+                }),
         };
-
-        let answer = Self::with_finding(summary, finding);
-        Self { supplement: supplement::find(summary, &answer.finding), ..answer }
+        Self::with_finding(summary, finding)
     }
 
-    /// The answer for a chart of these metrics, which is about the first that has something to show.
+    /// The answer for a chart of these metrics, which is about the one that changes the most.
     pub fn about(summary: &'a Summary, metrics: &[Metric]) -> Self {
         let usual = Self::new(summary);
-        let Some(&first) = metrics.first() else { return usual };
-        if !summary.status.is_valid()
-            || usual.named_metrics().first().is_some_and(|own| metrics.contains(own))
-        {
+        let named = usual.named_metrics();
+        let is_answered = !named.is_empty() && named.iter().all(|own| metrics.contains(own));
+        if metrics.is_empty() || is_answered || !summary.is_conclusive() || summary.is_load_test() {
             return usual;
         }
 
-        let mut effects = metrics.iter().filter_map(|&metric| sweep::find(summary, Some(metric)));
-        let finding = match &summary.rows[..] {
-            [row] => Figure::of(row, first).map(Finding::Single),
-            rows => effects
-                .find(|finding| !matches!(finding, Finding::NoEffect { .. }))
-                .or_else(|| sweep::find(summary, Some(first)))
-                .or_else(|| Figure::extremes(rows, first).map(Finding::Range)),
+        let finding = match &valid_rows(summary)[..] {
+            [row] => Figure::of(row, metrics[0]).map(Finding::Single),
+            rows => comparison::find(summary, rows, metrics),
         };
         Self::with_finding(summary, finding)
     }
 
     fn with_finding(summary: &'a Summary, finding: Option<Finding<'a>>) -> Self {
         let finding = finding.unwrap_or(Finding::Description);
-        Self { summary, troubles: trouble::find(summary, &finding), finding, supplement: None }
+        let has_hub = valid_rows(summary).iter().any(|row| summary.has_hub(row));
+        Self { summary, troubles: trouble::find(summary, &finding), finding, has_hub }
     }
 
     /// Whether the title reports that something went wrong.
     pub const fn has_trouble(&self) -> bool {
         !self.troubles.is_empty()
     }
-}
 
-impl Finding<'_> {
-    /// The metrics that it is about.
-    fn metrics(&self, summary: &Summary) -> Vec<Metric> {
-        match self {
-            Self::BestSetting { best: figure, .. }
-            | Self::NoEffect { extremes: [figure, _], .. }
-            | Self::Range([figure, _])
-            | Self::Event(figure)
-            | Self::Single(figure) => vec![figure.metric],
-            Self::Effect { change: first, opposite: second, .. }
-            | Self::Lead { lead: first, traffic: second } => {
-                [first].into_iter().chain(second).map(Change::metric).collect()
-            }
-            Self::FailedThreshold(result, _) => Vec::from_iter(result.parsed().map(Threshold::metric)),
-            Self::Ratio(_) | Self::RatioTrend(..) => vec![summary.ratio_metric.metric()],
-            Self::Incomplete
-            | Self::Conclusion(_)
-            | Self::SustainedRates
-            | Self::NoSetting
-            | Self::Unhealthy
-            | Self::Description => Vec::new(),
+    /// The metrics that the title is about.
+    pub(crate) fn named_metrics(&self) -> Vec<Metric> {
+        match &self.finding {
+            Finding::BestSetting { best: figure, .. } | Finding::Single(figure) => vec![figure.metric],
+            Finding::FailedThreshold(result, _) => Vec::from_iter(result.parsed().map(Threshold::metric)),
+            Finding::Unhealthy => self.troubles.iter().map(|trouble| trouble.metric).collect(),
+            Finding::Ratio(_) => vec![self.summary.ratio_metric.metric()],
+            Finding::Contrast { claims, .. } => claims.iter().map(|claim| claim[0].metric()).collect(),
+            Finding::Range(changes) => changes.iter().map(Change::metric).collect(),
+            Finding::Incomplete
+            | Finding::Conclusion(_)
+            | Finding::SustainedRates
+            | Finding::NoSetting
+            | Finding::Description => Vec::new(),
         }
     }
 }
@@ -186,62 +152,42 @@ fn missed_rate(summary: &Summary) -> Option<Finding<'_>> {
     if summary.load_tests().iter().all(|test| test.sustained == 0.0) {
         return None;
     }
-    failed_threshold(summary.thresholds.iter().filter(|result| {
+    failed_threshold(summary, |result| {
         result.parsed().is_some_and(|threshold| threshold.metric().group == MetricGroup::Load)
-    }))
+    })
 }
 
-fn best_setting(summary: &Summary) -> Option<Finding<'_>> {
+fn best_setting<'a>(summary: &'a Summary, healthy: &[&'a Row]) -> Option<Finding<'a>> {
     summary.cheapest_passing.as_ref()?;
-    let passing = summary.rows.iter().filter(|row| row.status == Status::Pass && row.is_healthy());
-    let (cheapest, mut rivals): (Vec<_>, Vec<_>) = passing.partition(|row| summary.is_cheapest(row));
+    let passing = healthy.iter().copied().filter(|row| row.status == Status::Pass);
+    let (cheapest, others): (Vec<_>, Vec<_>) = passing.partition(|row| summary.is_cheapest(row));
     let Some(row) = cheapest.first() else {
         // If every row passes, their health is all that is wrong.
-        return (summary.status != Status::Pass).then_some(Finding::NoSetting);
+        return summary.rows.iter().any(|row| row.status == Status::Fail).then_some(Finding::NoSetting);
     };
 
     let best = Figure::of(row, metric::BANDWIDTH)?;
-    rivals.retain(|row| Figure::of(row, best.metric).is_some_and(|rival| !best.is_clearly_below(&rival)));
-    rivals.sort_by(|left, right| {
-        left.metrics.or_zero(best.metric).total_cmp(&right.metrics.or_zero(best.metric))
-    });
-    Some(Finding::BestSetting { best, rivals })
+    let others = Figure::ascending(others, best.metric);
+    let next =
+        others.first().and_then(|next| Change::between(summary, [row, next.row], best.metric, others.len()));
+    Some(Finding::BestSetting { best, next })
 }
 
-fn failed_threshold<'a>(results: impl IntoIterator<Item = &'a ThresholdResult>) -> Option<Finding<'a>> {
-    let result = results.into_iter().find(|result| !result.passed)?;
-    Some(Finding::FailedThreshold(result, result.checks.iter().find(|check| !check.passed)?))
+/// An invalid row fails every threshold, but that says nothing about its figures.
+fn failed_threshold(summary: &Summary, is_wanted: fn(&ThresholdResult) -> bool) -> Option<Finding<'_>> {
+    let invalid = summary.rows.iter().filter(|row| !summary.status.is_valid() && !row.status.is_valid());
+    let invalid: Vec<_> = invalid.map(Row::name).collect();
+    summary.thresholds.iter().filter(|result| is_wanted(result)).find_map(|result| {
+        let check = result.checks.iter().find(|check| !check.passed && !invalid.contains(&check.row))?;
+        Some(Finding::FailedThreshold(result, check))
+    })
 }
 
-fn unhealthy(summary: &Summary) -> Option<Finding<'_>> {
-    (!summary.checked_rows().is_empty() && healthy_rows(summary).is_empty()).then_some(Finding::Unhealthy)
-}
-
-/// A sweep whose only clear effect is that some rows aren't healthy.
-fn broken_sweep(summary: &Summary) -> Option<Finding<'_>> {
-    let is_broken = summary.is_sweep() && summary.checked_rows().iter().any(|row| !row.is_healthy());
-    is_broken.then_some(Finding::Unhealthy)
-}
-
-/// The event or the cost of the only healthy row.
-fn single(summary: &Summary) -> Option<Finding<'_>> {
-    let [row] = healthy_rows(summary)[..] else { return None };
+fn single<'a>(summary: &Summary, row: &'a Row) -> Option<Finding<'a>> {
     let timing = event::metric(summary).and_then(|metric| Figure::of(row, metric));
-    timing.map(Finding::Event).or_else(|| Figure::of(row, metric::BANDWIDTH).map(Finding::Single))
+    timing.or_else(|| Figure::of(row, metric::BANDWIDTH)).map(Finding::Single)
 }
 
-fn healthy_rows(summary: &Summary) -> Vec<&Row> {
-    summary.checked_rows().into_iter().filter(|row| row.is_healthy()).collect()
-}
-
-/// The metrics by which rows are compared, starting with the traffic.
-pub fn compared_metrics(summary: &Summary) -> Vec<Metric> {
-    let traffic = Some(summary.ratio_metric.metric()).filter(|&metric| summary.has(metric));
-    traffic.into_iter().chain(compared_latencies(summary)).collect()
-}
-
-/// Starts with the event's.
-fn compared_latencies(summary: &Summary) -> Vec<Metric> {
-    let all = event::metric(summary).into_iter().chain([metric::CONVERGENCE, metric::DETECTION]);
-    all.filter(|&metric| summary.has(metric)).unique().collect_vec()
+fn valid_rows(summary: &Summary) -> Vec<&Row> {
+    summary.checked_rows().into_iter().filter(|row| row.status.is_valid()).collect()
 }

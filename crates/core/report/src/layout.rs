@@ -5,20 +5,24 @@ mod checks;
 mod conditions;
 pub(crate) mod differences;
 pub(crate) mod load;
+mod ratios;
 pub(crate) mod rows;
 mod single;
 pub(crate) mod stages;
 mod table;
 mod zones;
 
-use rumormill_results::{Histograms, Invocation, Report, Status, ThresholdResult, Warning};
+use rumormill_results::{Histograms, Invocation, Report, Status, Summary, ThresholdResult, Warning, raise};
 
 use crate::Answer;
 
-pub(crate) use self::table::{Priority, TableRow};
 pub use self::{
     conditions::describe_clusters,
     table::{Cell, Interval, Table, Tone},
+};
+pub(crate) use self::{
+    ratios::Ratios,
+    table::{Priority, TableRow},
 };
 
 /// The parts of every result.
@@ -140,7 +144,7 @@ impl Layout {
             blocks,
             checks: checks::checks(summary),
             thresholds: summary.thresholds.clone(),
-            warnings: summary.warnings.clone(),
+            warnings: warnings(summary),
             status: summary.status,
         }
     }
@@ -174,6 +178,19 @@ impl Layout {
             Status::Fail | Status::Invalid => Some(Tone::Bad),
         }
     }
+}
+
+/// A sweep that already has values of a key without a warning needs no advice to raise that key.
+fn warnings(summary: &Summary) -> Vec<Warning> {
+    let mut warnings = summary.warnings.clone();
+    for axis in summary.parameters() {
+        for warning in warnings.iter_mut().filter(|warning| warning.rows.len() < summary.rows.len()) {
+            if let Some(problem) = warning.text.strip_suffix(&raise(&axis.key)) {
+                warning.text = problem.trim_end().to_owned();
+            }
+        }
+    }
+    warnings
 }
 
 /// Appends the numbers of the warnings that affect any of these rows to a label: `full [1,3]`.

@@ -7,6 +7,7 @@ mod builder;
 mod differences;
 mod drift;
 mod health;
+mod hub;
 mod invocation;
 mod load;
 mod parameter;
@@ -14,6 +15,7 @@ mod point;
 mod samples;
 mod setup;
 
+use itertools::Itertools;
 use rumormill_scenario::FaultKind;
 use serde::{Deserialize, Serialize};
 
@@ -277,10 +279,25 @@ impl Summary {
         on_metric.flat_map(|result| &result.checks).any(|check| !check.passed && check.row == name)
     }
 
-    /// Whether a row is the [cheapest that passes](Self::cheapest_passing), among rows that are all valid.
-    pub fn is_cheapest(&self, row: &Row) -> bool {
+    /// Whether conclusions may be drawn from its valid rows. A sweep may push some rows beyond what can be measured.
+    pub fn is_conclusive(&self) -> bool {
         self.status.is_valid()
-            && self.cheapest_passing.as_ref().is_some_and(|best| best.row == Some(row.name()))
+            || self.kind == SummaryKind::Runs
+                && self.is_sweep()
+                && self.rows.iter().any(|row| row.status.is_valid())
+                && self.runs.iter().all(|run| run.status() != Status::Stopped)
+    }
+
+    /// Whether a row is the [cheapest that passes](Self::cheapest_passing).
+    pub fn is_cheapest(&self, row: &Row) -> bool {
+        self.cheapest_passing.as_ref().is_some_and(|best| best.row == Some(row.name()))
+            && self.is_conclusive()
+    }
+
+    /// The runs of a row, ordered by seed.
+    pub fn runs_of(&self, row: &Row) -> Vec<&RunEntry> {
+        let own = self.runs.iter().filter(|run| run.variant == row.variant && run.point == row.point);
+        own.sorted_by_key(|run| run.seed).collect()
     }
 
     /// Names a row by its values of these parameters, and by its variant if the rows have several.
@@ -388,7 +405,10 @@ impl Report {
         let has_series = |Run { recording, .. }: &Run| {
             !recording.series.is_empty() && recording.histograms.iter().next().is_some()
         };
-        let has_histograms = self.histograms.iter().all(|all| all.iter().next().is_some());
+        // An invalid row may have had none to begin with.
+        let has_histograms = self.histograms.iter().zip(&self.summary.rows).all(|(all, row)| {
+            all.iter().next().is_some() || row.status == Status::Invalid && self.summary.is_conclusive()
+        });
 
         let has_timeline =
             self.first_runs.iter().filter(|run| has_series(run)).count() == self.summary.rows.len();

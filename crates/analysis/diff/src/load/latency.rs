@@ -7,10 +7,11 @@ use std::ops::RangeInclusive;
 
 use rumormill_results::{
     LoadResult, LoadStep, Metric, MetricGroup, Row, Statistic, Summary, Threshold, mean, metric,
+    significance::SIGNIFICANCE,
 };
 
 use super::LIMIT_TOLERANCE;
-use crate::{Sides, regression::SIGNIFICANCE};
+use crate::Sides;
 
 /// A curve is fitted to the steps from this multiple of the highest passing rate to that of the lowest failing one.
 const FITTED_RATES: RangeInclusive<f64> = 0.6..=1.5;

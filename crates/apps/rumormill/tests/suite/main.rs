@@ -48,6 +48,7 @@ mod papers;
 mod process;
 mod programs;
 mod protocols;
+mod rankings;
 mod rate_limits;
 mod released;
 mod report;

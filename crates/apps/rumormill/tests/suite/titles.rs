@@ -11,7 +11,7 @@ use crate::{
     support::{REPOSITORY, assert_snapshot, command, mask_numbers, normalized_stdout, output, summary},
 };
 
-const COMMANDS: [&str; 39] = [
+const COMMANDS: [&str; 44] = [
     "run -n 30 --threshold convergence-p99<2s",
     "run -n 20 --rate 200 --value-size 1kB --values random --set network.rate=100kbit -d 10s",
     "compare -n 30 --protocol rumormill,memberlist,foca",
@@ -50,6 +50,11 @@ const COMMANDS: [&str; 39] = [
     "compare -n 20 --preset new-node --sync full,delta",
     "compare -n 20 --preset crash --protocol rumormill,memberlist,foca",
     "compare -n 10,40 --protocol memberlist,cassandra",
+    "run -n 20 --set node.suspicion_mult=3,4,5 --runs 5",
+    "run -n 30 --topology three-zones --set node.zone_aware=false,true --runs 3",
+    "compare -n 30 --sync delta,delta-tree --runs 3",
+    "compare -n 30 --protocol rumormill,central --runs 3",
+    "compare -n 10,40 --protocol memberlist,cassandra --runs 3",
     "load -n 5 --set network.rate=100kbit,400kbit",
 ];
 
@@ -98,47 +103,115 @@ fn titles_match_the_snapshot() {
     assert_snapshot("titles", &String::from_iter(entries));
 }
 
-#[test]
-#[ignore = "slow: simulates many runs"]
-fn no_strategy_is_the_fastest_detector() {
-    let dir = tempfile::tempdir().expect("a temporary directory");
-    for seed in 1..=20 {
-        let line =
-            format!("compare --on sim -n 20 --preset crash --sync delta,delta-tree --seed {seed} -o {seed}");
-        let text = normalized_stdout(&mut command(dir.path(), &line), 0);
-        let page = fs::read_to_string(dir.path().join(format!("{seed}/report.html"))).expect("a report");
-        assert!(!text.contains("sooner") && !page.contains(">fastest<"), "{text}");
-    }
+/// Checks that a title has these phrases in this order.
+#[track_caller]
+fn assert_says(title: &str, phrases: &[&str]) {
+    let rest = phrases.iter().try_fold(title, |rest, phrase| Some(rest.split_once(phrase)?.1));
+    assert!(rest.is_some(), "{title}");
 }
 
 #[test]
 #[ignore = "slow: simulates many runs"]
-fn one_heal_does_not_rank_strategies_that_share_a_schedule() {
+fn enough_runs_show_a_difference_in_detection() {
     let dir = tempfile::tempdir().expect("a temporary directory");
-    for seed in 1..=10 {
-        let line =
-            format!("compare --on sim -n 20 --preset partition --sync delta,digest --seed {seed} -o {seed}");
-        let text = normalized_stdout(&mut command(dir.path(), &line), 0);
-        assert!(!text.contains("sooner"), "{text}");
+    let outage =
+        "topology = 'three-zones'\nfault = [{ at = '10s', kind = 'restart', nodes = 'zone:c', for = '45s' }]";
+    fs::write(dir.path().join("outage.toml"), outage).expect("writable");
+
+    for (line, phrases) in [
+        (
+            "run -n 12 --rate 0 --set node.suspicion_mult=4,5 --runs 30",
+            ["median detection rises from", "bandwidth stays within 5%"],
+        ),
+        // memberlist has no state, so its bandwidth isn't ranked.
+        (
+            "compare outage.toml -n 12 --rate 0 --protocol rumormill,memberlist --runs 30",
+            ["memberlist detects a crash sooner", "and bandwidth is"],
+        ),
+        // The suspicion timeout of `rumor` grows with the cluster.
+        (
+            "compare --preset crash -n 300 --sync delta,rumor --runs 3",
+            ["delta detects a crash sooner", "than rumor"],
+        ),
+    ] {
+        assert_says(&title(dir.path(), &format!("{line} --on sim")), &phrases);
     }
 }
 
 #[test]
-fn a_diff_claims_a_tie_only_if_it_is_one_and_keeps_its_title() {
+fn a_mean_never_hides_a_hub() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let stdout = |line: &str| normalized_stdout(&mut command(dir.path(), line), 0);
+    let fixed = "--on sim -d 10s --set phases.crash_round=false --overwrite -o out";
+
+    for options in [
+        "run --protocol central -n 30",
+        "run --protocol central -n 30 --loss 0,1%",
+        "run --protocol all-to-all -n 30 --writers 1",
+        "compare --protocol all-to-all,central -n 30",
+        "compare --protocol rumormill,central --sync full,delta -n 30",
+        "run --protocol central -n 10,40 --runs 3",
+    ] {
+        let text = stdout(&format!("{options} {fixed}"));
+        assert!(text.contains("busiest"), "{text}");
+    }
+    let text = stdout("diff out --across nodes=10,40");
+    assert!(text.contains("The busiest node sends"), "{text}");
+    stdout("report out --plot plot.svg");
+    for file in ["plot.svg", "out/report.html"] {
+        assert!(
+            fs::read_to_string(dir.path().join(file)).expect("a chart").contains(">Busiest node"),
+            "{file}"
+        );
+    }
+
+    // In so short a run, a few of memberlist's nodes exchange their whole state, and most don't.
+    for options in ["run -n 10,60", "run -n 60 --rate 0 --sync delta-tree", "run -n 60 --protocol memberlist"]
+    {
+        let text = stdout(&format!("{options} {fixed}"));
+        assert!(!text.contains("busiest"), "{text}");
+    }
+}
+
+#[test]
+#[ignore = "slow: simulates saturated links"]
+fn a_sweep_says_where_it_stops_keeping_up() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let line = "run --on sim -n 40 --latency 150ms --loss 2% --set network.rate=256kbit,64kbit,16kbit -o out";
+    let text = normalized_stdout(&mut command(dir.path(), line), 3);
+    assert_says(
+        &text,
+        &["bandwidth is", "keeps up at upload rate 64 kbit/s, but not at 16 kbit/s", "INVALID"],
+    );
+    assert!(!text.contains("Raise"), "{text}");
+
+    let page = dir.path().join("out/report.html");
+    fs::write(&page, fs::read_to_string(&page).expect("a report").replace("but not at", ""))
+        .expect("writable");
+    normalized_stdout(&mut command(dir.path(), "report out"), 0);
+    assert!(fs::read_to_string(&page).expect("a report").contains("but not at"));
+}
+
+#[test]
+fn a_diff_words_its_title_from_its_table_and_keeps_it() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let stdout = |line: &str| normalized_stdout(&mut command(dir.path(), line), 0);
     stdout(
-        "compare --on sim -n 10 --rate 0 --protocol rumormill,memberlist --set network.jitter=0ms,1us \
-         --set phases.crash_round=false -o both",
+        "compare --on sim -n 10 --rate 0 --protocol rumormill,memberlist --sync full,delta --runs 3 \
+         --set network.jitter=0ms,1us --set phases.crash_round=false -o both",
     );
 
-    // memberlist has no state, so it is neither cheaper nor tied.
-    let text = stdout("diff both --across variant=delta,memberlist");
-    assert!(text.contains("Comparison of delta and memberlist."), "{text}");
-
+    assert_says(
+        &stdout("diff both --across variant=delta,full"),
+        &["WORSE", "From delta to full, bandwidth-mean rises"],
+    );
+    // memberlist has no state, so it isn't ranked.
+    assert_says(
+        &stdout("diff both --across variant=full,memberlist"),
+        &["With full and memberlist, bandwidth-mean is"],
+    );
     for line in ["diff both --across network.jitter=0ms,1us -o tie", "report tie"] {
-        let text = stdout(line);
-        assert!(text.contains("is clearly cheaper or faster"), "{text}");
+        assert_says(&stdout(line), &["No checked metric changes significantly"]);
     }
 }
 

@@ -7,7 +7,7 @@ use rumormill_results::{
     Severity::Warning,
     TransportCounts, code,
     format::pluralize,
-    metric, problem_if, try_warm_up,
+    metric, problem_if, raise, try_warm_up,
     units::{bytes, count, duration_us, percent},
 };
 use rumormill_scenario::{Case, TYPICAL_CPU_PER_PACKET};
@@ -46,7 +46,7 @@ pub(super) fn full_link(Facts { run, end, .. }: &Facts<'_>) -> Option<Problem> {
 
     let node = run.details.busiest_nodes.get(&utilization.name()).map(|node| NodeId(*node));
     let key = rate_key(end.case, node, utilization == metric::UPLINK);
-    Some(Problem::new(Warning, code::LINK_FULL, format!("{text} Raise {key}.")))
+    Some(Problem::new(Warning, code::LINK_FULL, format!("{text} {}", raise(key))))
 }
 
 /// The key with the lowest limit on this node's link.

@@ -1,53 +1,170 @@
-//! Answers a comparison of variants: with the ratio of full state to deltas, a winner or a trade-off.
+//! Answers for several rows: the ratio of full state to deltas, a contrast or a range.
 
-use rumormill_results::{Metric, Row, Summary};
+use std::cmp::Ordering;
 
-use super::{Change, Figure, Finding, compared_latencies, event, healthy_rows};
+use itertools::Itertools;
+use rumormill_results::{
+    Metric, Parameter, Row, Summary, metric,
+    significance::{Outcome, RowTests, TOLERANCE},
+};
 
-/// `None` unless there is a single point with several healthy rows.
-pub(super) fn find(summary: &Summary) -> Option<Finding<'_>> {
-    let rows = healthy_rows(summary);
-    if summary.is_sweep() || rows.len() < 2 {
+use super::{Change, Figure, Finding, event};
+
+/// A contrast has a sentence for each variant.
+const MAX_CONTRASTED_VARIANTS: usize = 2;
+
+/// Cross-zone traffic takes the place of the mean if it changes by this many times the factor of all traffic.
+const CROSS_ZONE_FACTOR: f64 = 2.0;
+
+/// The changes of one metric, with one per variant if a parameter is contrasted.
+pub type Claim<'a> = Vec<Change<'a>>;
+
+/// Full-state gossip at one point, with the row of delta gossip that its `relative` refers to.
+#[derive(Clone, Copy, Debug)]
+pub struct Ratio<'a> {
+    /// The traffic of `full` as a multiple of `delta`'s.
+    pub factor: f64,
+    /// The row of `delta`.
+    pub delta: &'a Row,
+}
+
+/// The lowest and the highest ratio, unless the sweep has only choices.
+pub(super) fn ratio<'a>(summary: &Summary, rows: &[&'a Row]) -> Option<Finding<'a>> {
+    if summary.is_sweep() && !summary.parameters().iter().any(Parameter::is_numeric) {
         return None;
     }
 
-    let is_healthy = |variant: &str| rows.iter().any(|row| row.variant == variant);
-    if let Some(headline) = &summary.headline
-        && is_healthy(&headline.subject)
-        && is_healthy(&headline.baseline)
-    {
-        return Some(Finding::Ratio(headline));
-    }
+    let baselines = rows.iter().filter(|row| row.variant == "delta" && row.relative == Some(1.0));
+    let ratios = baselines.filter_map(|&delta| {
+        let full = rows.iter().find(|row| row.variant == "full" && row.point == delta.point)?;
+        Some(Ratio { factor: full.relative?, delta })
+    });
+    let (lowest, highest) =
+        ratios.minmax_by(|left, right| left.factor.total_cmp(&right.factor)).into_option()?;
+    Some(Finding::Ratio([lowest, highest]))
+}
 
-    // An event asks who handles it best, even if nobody does.
-    let event = event::metric(summary);
-    let asked = event.unwrap_or(summary.ratio_metric.metric());
-    let is_measured = rows.iter().all(|row| Figure::comparable(row, asked).is_some());
-    match best_lead(summary) {
-        Some((lead, traffic)) if !is_measured || event.is_none_or(|event| event == lead.metric()) => {
-            Some(Finding::Lead { lead, traffic })
+/// A contrast of these rows if they allow one, and otherwise their range. If any metrics are `asked` for, the finding
+/// is about one of those.
+pub(super) fn find<'a>(summary: &'a Summary, rows: &[&'a Row], asked: &[Metric]) -> Option<Finding<'a>> {
+    let contrast = match (&summary.parameters()[..], rows) {
+        ([], &[from, to]) => {
+            let tests = RowTests::new(summary, &[[from, to]], 1);
+            claims(summary, rows, asked, |metric| Change::all(&tests, metric))
+                .map(|claims| Finding::Contrast { axis: None, claims })
         }
-        _ if is_measured => Figure::extremes(rows, asked).map(Finding::Range),
+        ([axis], _) => along(summary, rows, asked, axis),
         _ => None,
-    }
+    };
+
+    contrast.or_else(|| {
+        let range = |metric| {
+            let figures = Figure::ascending(rows.iter().copied(), metric);
+            let [lowest, .., highest] = figures[..] else { return None };
+            let pairs = figures.len() * (figures.len() - 1) / 2;
+            Some(vec![Change::between(summary, [lowest.row, highest.row], metric, pairs)?])
+        };
+        Some(Finding::Range(claims(summary, rows, asked, range)?.concat()))
+    })
 }
 
-/// A lead in latency with the traffic of the same rows, or else a lead in traffic.
-pub(super) fn best_lead(summary: &Summary) -> Option<(Change<'_>, Option<Change<'_>>)> {
-    let traffic = summary.ratio_metric.metric();
-    let mut rows = healthy_rows(summary);
-    rows.sort_by(|left, right| left.metrics.or_zero(traffic).total_cmp(&right.metrics.or_zero(traffic)));
-
-    match compared_latencies(summary).into_iter().find_map(|metric| lead(&rows, metric)) {
-        Some(lead) => Some((lead, Change::between(lead.from.row, lead.to.row, traffic))),
-        None => Some((lead(&rows, traffic)?, None)),
+/// Contrasts the first value of a parameter with the one whose figures are furthest from it.
+fn along<'a>(
+    summary: &'a Summary,
+    rows: &[&'a Row],
+    asked: &[Metric],
+    axis: &Parameter,
+) -> Option<Finding<'a>> {
+    let mut all = summary.series(rows.iter().copied(), axis);
+    if all.len() > MAX_CONTRASTED_VARIANTS {
+        return None;
     }
+    all.retain(|own| own.len() > 1);
+
+    let at = |value: &String| -> Option<Vec<&Row>> {
+        all.iter().map(|own| own.iter().copied().find(|row| row.point.value(&axis.key) == *value)).collect()
+    };
+    let points: Vec<_> = axis.values.iter().filter_map(at).filter(|point| !point.is_empty()).collect();
+    let (first, ends) = points.split_first()?;
+    let tests = Vec::from_iter(ends.iter().map(|end| {
+        let pairs: Vec<_> = first.iter().zip(end).map(|(&from, &to)| [from, to]).collect();
+        RowTests::new(summary, &pairs, ends.len())
+    }));
+
+    let candidates = tests.iter().enumerate().filter_map(|(index, tests)| {
+        Some((index, claims(summary, rows, asked, |metric| Change::all(tests, metric))?))
+    });
+    let (end, mut claims) =
+        candidates.max_by(|left, right| by_weight(&left.1.concat(), &right.1.concat()))?;
+
+    // Noise alone must not end a trend early.
+    if axis.is_numeric() && end + 1 < ends.len() && !claims.concat().iter().any(Change::differs) {
+        return None;
+    }
+    // A figure that "stays" must also do so on the way.
+    for (index, change) in claims.iter_mut().flat_map(|claim| claim.iter_mut().enumerate()) {
+        let mut on_the_way =
+            tests[..end].iter().filter_map(|tests| tests.outcomes(change.from.metric).nth(index));
+        if change.outcome == Outcome::Equal && on_the_way.any(|(_, outcome)| outcome != Outcome::Equal) {
+            change.outcome = Outcome::Unknown;
+        }
+    }
+    Some(Finding::Contrast { axis: Some(axis.clone()), claims })
 }
 
-/// Compares the best row with the cheapest one that it clearly beats. `rows` start with the cheapest, which also
-/// breaks a tie for the best.
-fn lead<'a>(rows: &[&'a Row], metric: Metric) -> Option<Change<'a>> {
-    let beats = |winner, loser| Change::between(loser, winner, metric).filter(|change| !change.is_rise());
-    let mut unbeaten = rows.iter().filter(|row| rows.iter().all(|other| beats(other, row).is_none()));
-    unbeaten.find_map(|winner| rows.iter().find_map(|loser| beats(winner, loser)))
+/// Chooses one time and one measure of traffic, starting with the more important. `None` if there is neither.
+fn claims<'a>(
+    summary: &Summary,
+    rows: &[&Row],
+    asked: &[Metric],
+    about: impl Fn(Metric) -> Option<Claim<'a>>,
+) -> Option<Vec<Claim<'a>>> {
+    let weightiest = |metrics: &[Metric]| {
+        metrics.iter().rev().filter_map(|&metric| about(metric)).max_by(|left, right| by_weight(left, right))
+    };
+    if !asked.is_empty() {
+        return weightiest(asked).map(|claim| vec![claim]);
+    }
+
+    let event = event::metric(summary).and_then(&about);
+    let has_event = event.is_some();
+    let time = event.or_else(|| {
+        weightiest(&[metric::CONVERGENCE, metric::DETECTION]).filter(|time| factor(time) > 1.0 + TOLERANCE)
+    });
+    let leads = has_event || time.iter().flatten().any(Change::differs);
+
+    let mut claims = Vec::from_iter(time.into_iter().chain(traffic(summary, rows, &about)));
+    if !leads {
+        claims.sort_by(|left, right| by_weight(right, left));
+    }
+    (!claims.is_empty()).then_some(claims)
+}
+
+fn traffic<'a>(
+    summary: &Summary,
+    rows: &[&Row],
+    about: impl Fn(Metric) -> Option<Claim<'a>>,
+) -> Option<Claim<'a>> {
+    if rows.iter().any(|row| summary.has_hub(row)) {
+        return about(metric::BANDWIDTH_NODE_MAX);
+    }
+
+    // Cross-zone traffic is a total, so it grows with the cluster even if the mean doesn't.
+    if let Some(cross_zone) = about(metric::BANDWIDTH_CROSS_ZONE)
+        && factor(&cross_zone) >= CROSS_ZONE_FACTOR * factor(&about(metric::BANDWIDTH_CLUSTER)?)
+    {
+        return Some(cross_zone);
+    }
+    about(summary.ratio_metric.metric()).or_else(|| about(metric::BANDWIDTH))
+}
+
+/// A difference that the runs show outweighs any that they don't.
+fn by_weight(left: &[Change<'_>], right: &[Change<'_>]) -> Ordering {
+    let [left_shown, right_shown] =
+        [left, right].map(|changes| factor(&Vec::from_iter(changes.iter().copied().filter(Change::differs))));
+    left_shown.total_cmp(&right_shown).then(factor(left).total_cmp(&factor(right)))
+}
+
+fn factor(changes: &[Change<'_>]) -> f64 {
+    changes.iter().map(Change::factor).fold(1.0, f64::max)
 }

@@ -30,15 +30,6 @@ pub(super) fn metric(summary: &Summary) -> Option<Metric> {
     candidates.into_iter().find(|&(metric, applies)| applies && is_measured(metric)).map(|(metric, _)| metric)
 }
 
-/// Whether the faults make live nodes hard to reach, which tests a failure detector's accuracy.
-pub(super) fn disturbs_probes(summary: &Summary) -> bool {
-    let kinds = [FaultKind::Pause, FaultKind::Block, FaultKind::Loss, FaultKind::Slow, FaultKind::Filter];
-    summary.conditions().iter().any(|cluster| {
-        kinds.iter().any(|kind| cluster.faults.contains_key(kind.name()))
-            || cluster.network.loss.iter().any(|&loss| loss > 0.0)
-    })
-}
-
 pub(super) fn has_spike(row: &Row) -> bool {
     row.stages.iter().any(|stage| stage.is_spike)
 }

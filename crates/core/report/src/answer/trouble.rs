@@ -29,6 +29,7 @@ pub(super) struct Trouble<'a> {
 /// The troubles that the finding doesn't already cover, starting with the worst.
 pub(super) fn find<'a>(summary: &'a Summary, finding: &Finding<'_>) -> Vec<Trouble<'a>> {
     let mut rows = summary.checked_rows();
+    rows.retain(|row| !is_inconclusive(row));
     let mut covered = Vec::new();
     match finding {
         Finding::Incomplete => rows.clear(),
@@ -52,6 +53,13 @@ pub(super) fn find<'a>(summary: &'a Summary, finding: &Finding<'_>) -> Vec<Troub
         }
     }
     troubles
+}
+
+/// Whether a row is invalid, and doesn't even show that its nodes can't keep up. In real time, that could be the
+/// machine's fault.
+pub(super) fn is_inconclusive(row: &Row) -> bool {
+    let is_overloaded = row.is_overloaded() && row.cluster().is_some_and(|cluster| !cluster.is_real_time());
+    row.status == Status::Invalid && !is_overloaded
 }
 
 fn shows_trouble(row: &Row, metric: Metric) -> bool {

@@ -1,11 +1,9 @@
 //! What to show for an answer: the main chart, and the order of the metrics.
 
-use std::collections::BTreeMap;
-
 use itertools::Itertools;
 use rumormill_results::{Metric, Parameter, RatioMetric, Summary, SummaryKind, Threshold, metric};
 
-use super::{Answer, Figure, Finding, compared_latencies, compared_metrics, event, series, sweep};
+use super::{Answer, Change, Finding, comparison, event};
 use crate::MAIN_HISTOGRAMS;
 
 /// What a page or a plot leads with.
@@ -25,14 +23,6 @@ pub(crate) enum View {
     Figures,
 }
 
-/// The traffic of the rows as multiples of their baselines.
-pub(crate) struct Ratios {
-    /// The choice that each variant is compared with, or `None` for the summary's own ratios.
-    pub(crate) choice: Option<String>,
-    /// By the name of the row.
-    pub(crate) by_row: BTreeMap<String, f64>,
-}
-
 impl Answer<'_> {
     pub(crate) fn view(&self) -> View {
         let summary = self.summary;
@@ -50,62 +40,42 @@ impl Answer<'_> {
             return View::TradeOff([metric::BANDWIDTH, latency]);
         }
 
-        match (self.numeric_axis(), self.choice()) {
-            (Some(axis), _) => View::Curves(axis),
-            (_, Some(axis)) if self.moves_only_bandwidth() => View::Choices(axis.clone()),
+        match (Parameter::axis(&parameters), summary.only_choice()) {
+            (Some(axis), _) => View::Curves(axis.clone()),
+            (_, Some(axis)) if self.moves_only_bandwidth(&axis) => View::Choices(axis),
             _ if summary.shows_histograms() => View::Figures,
             _ => View::Table,
         }
     }
 
-    /// The latency that the user has limited, or else one that the settings change.
+    /// The latency that the user has limited, or else the one in the title.
     fn traded_latency(&self) -> Option<Metric> {
+        let all = [self.limited_metrics(), self.leading_metrics(), MAIN_HISTOGRAMS.to_vec()];
+        self.measured(all.concat()).into_iter().find(|metric| metric.is_latency())
+    }
+
+    /// Whether a choice leads with the mean bandwidth for some variant, and shows no other difference for any.
+    fn moves_only_bandwidth(&self, axis: &Parameter) -> bool {
         let summary = self.summary;
-        let is_moved =
-            |metric: &Metric| matches!(sweep::find(summary, Some(*metric)), Some(Finding::Effect { .. }));
-        let mut others = compared_metrics(summary);
-        others.sort_by_cached_key(|metric| !is_moved(metric));
-
-        let mut all = self.limited_metrics().into_iter().chain(self.named_metrics()).chain(others);
-        all.find(|&metric| metric.is_latency() && summary.has(metric))
+        let contrasts = summary.series(&summary.rows, axis).into_iter().filter_map(|rows| {
+            let Finding::Contrast { claims, .. } = comparison::find(summary, &rows, &[])? else {
+                return None;
+            };
+            Some(claims.concat())
+        });
+        let contrasts = contrasts.collect_vec();
+        let is_mean = |change: &Change<'_>| change.metric() == metric::BANDWIDTH;
+        matches!(self.finding, Finding::Contrast { .. } | Finding::Range(_))
+            && !self.has_hub
+            && contrasts.iter().any(|changes| is_mean(&changes[0]))
+            && contrasts.iter().flatten().all(|change| is_mean(change) || !change.differs())
     }
 
-    /// The horizontal axis of curves.
-    pub(crate) fn numeric_axis(&self) -> Option<Parameter> {
-        match &self.finding {
-            Finding::Effect { axis, .. } | Finding::RatioTrend(axis, _) if axis.is_numeric() => {
-                Some(axis.clone())
-            }
-            _ => Parameter::axis(&self.summary.parameters()).cloned(),
-        }
-    }
-
-    fn choice(&self) -> Option<&Parameter> {
-        match &self.finding {
-            Finding::Effect { axis, .. } if !axis.is_numeric() => Some(axis),
-            _ => None,
-        }
-    }
-
-    pub(super) fn moves_only_bandwidth(&self) -> bool {
-        let is_still =
-            |metric| matches!(sweep::find(self.summary, Some(metric)), Some(Finding::NoEffect { .. }));
-        self.named_metrics() == [metric::BANDWIDTH]
-            && compared_latencies(self.summary).into_iter().all(is_still)
-    }
-
-    /// The metrics that the title is about.
-    pub(crate) fn named_metrics(&self) -> Vec<Metric> {
-        match self.finding {
-            Finding::Unhealthy => self.troubles.iter().map(|trouble| trouble.metric).collect(),
-            _ => self.finding.metrics(self.summary),
-        }
-    }
-
-    /// The metrics of the title, the thresholds and the event.
+    /// The metrics of the title, the thresholds, any hub and the event.
     pub(crate) fn leading_metrics(&self) -> Vec<Metric> {
         let mut metrics = self.named_metrics();
         metrics.extend(self.limited_metrics());
+        metrics.extend(self.has_hub.then_some(metric::BANDWIDTH_NODE_MAX));
         metrics.extend(event::metric(self.summary));
         self.measured(metrics)
     }
@@ -125,6 +95,7 @@ impl Answer<'_> {
             metrics.push(metric::CATCH_UP_BYTES);
         }
         metrics.extend(MAIN_HISTOGRAMS);
+        metrics.extend(self.has_hub.then_some(metric::BANDWIDTH_NODE_MAX));
         metrics.extend(self.limited_metrics());
         if summary.rows.len() > 1 {
             metrics.extend(self.troubles.iter().map(|trouble| trouble.metric));
@@ -142,29 +113,6 @@ impl Answer<'_> {
 
     fn measured(&self, metrics: Vec<Metric>) -> Vec<Metric> {
         metrics.into_iter().filter(|&metric| self.summary.has(metric)).unique().collect_vec()
-    }
-
-    /// If the answer is about a choice, each row is compared with the first choice of its own variant.
-    pub(crate) fn ratios(&self) -> Ratios {
-        let Some(axis) = self.choice() else {
-            let rows = self.summary.rows.iter();
-            return Ratios {
-                choice: None,
-                by_row: rows.filter_map(|row| Some((row.name(), row.relative?))).collect(),
-            };
-        };
-
-        let traffic = |row| Some(Figure::comparable(row, self.summary.ratio_metric.metric())?.value.number);
-        let mut by_row = BTreeMap::new();
-        for rows in series(self.summary, axis) {
-            if rows[0].point.value(&axis.key) == axis.values[0] {
-                by_row.extend(
-                    rows.iter().filter_map(|row| Some((row.name(), traffic(row)? / traffic(rows[0])?))),
-                );
-            }
-        }
-        by_row.retain(|_, ratio| ratio.is_finite());
-        Ratios { choice: Some(axis.label(&axis.values[0])), by_row }
     }
 }
 

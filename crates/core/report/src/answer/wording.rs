@@ -1,19 +1,24 @@
 //! The sentences of an answer. Each one names its own subject, so that they can follow each other in any order.
 
+mod comparison;
 mod load;
 mod phrases;
 mod problems;
 mod remark;
-mod rows;
-mod supplements;
-mod sweeps;
+mod single;
+mod thresholds;
 
 use itertools::Itertools;
-use rumormill_results::{Conditions, Parameter, Row, Status, Summary, text::list};
+use rumormill_results::{
+    Conditions, Parameter, Status, Summary, SummaryKind, Unit, format::time, text::list,
+};
 
-use self::phrases::{amount, circumstances};
-use super::{Answer, Figure, Finding};
+use self::phrases::amount;
+use super::{Answer, Change, Figure, Finding};
 use crate::format::cluster_sizes;
+
+/// Less idle time than this fraction of the measured phase hardly changes the bandwidth.
+const NOTABLE_IDLE_FRACTION: f64 = 0.1;
 
 /// The scenario names that a command gets by default, and that say nothing.
 const DEFAULT_NAMES: [&str; 4] = ["compare", "diff", "load", "run"];
@@ -22,15 +27,20 @@ const DEFAULT_NAMES: [&str; 4] = ["compare", "diff", "load", "run"];
 const MAX_NAMED_VARIANTS: usize = 4;
 
 impl Answer<'_> {
-    /// The finding, followed by its caveats, the supplement and the troubles. The last sentence has no period.
+    /// The finding, followed by its caveats, the thresholds and the troubles. The last sentence has no period.
     pub fn title(&self) -> String {
+        let summary = self.summary;
         let mut sentences = Vec::new();
         if !matches!(self.finding, Finding::Unhealthy) {
             sentences.push(self.statement().unwrap_or_else(|| self.describe()));
         }
-        sentences.extend(self.caveats());
-        sentences.extend(self.supplement.as_ref().and_then(|own| supplements::sentence(self.summary, own)));
-        sentences.extend(problems::troubles(self.summary, &self.troubles));
+        sentences.extend(self.missing_snapshot());
+        sentences.extend(self.idle_end());
+        sentences.extend(thresholds::outcome(summary, &self.finding));
+        sentences.extend(problems::troubles(summary, &self.troubles));
+        if summary.kind == SummaryKind::Runs && summary.is_conclusive() {
+            sentences.extend(problems::invalid_rows(summary));
+        }
         sentences.join(". ")
     }
 
@@ -40,35 +50,36 @@ impl Answer<'_> {
             Finding::Incomplete | Finding::Unhealthy | Finding::Description => return None,
             Finding::Conclusion(text) => (*text).to_owned(),
             Finding::SustainedRates => load::answer(summary, &cluster_sizes(&summary.conditions())?)?,
-            Finding::BestSetting { best, rivals } => best_setting(summary, best, rivals),
+            Finding::BestSetting { best, next } => best_setting(summary, best, next.as_ref()),
             Finding::NoSetting if summary.rows.iter().any(|row| row.status == Status::Pass) => {
                 "No healthy setting passes the thresholds".to_owned()
             }
             Finding::NoSetting => "No setting passes the thresholds".to_owned(),
-            Finding::FailedThreshold(result, check) => problems::failed_threshold(summary, result, check),
-            Finding::RatioTrend(axis, ends) => sweeps::ratio_trend(summary, axis, *ends)?,
-            Finding::Effect { axis, change, opposite, .. } if axis.is_numeric() => {
-                sweeps::trend(summary, axis, change, opposite.as_ref())
-            }
-            Finding::Effect { axis, change, parallel, opposite } => {
-                sweeps::choice(summary, axis, change, parallel.as_ref(), opposite.as_ref())
-            }
-            Finding::NoEffect { metrics, extremes } => sweeps::no_effect(summary, metrics, extremes),
-            Finding::Ratio(headline) => rows::full_against_delta(summary, headline)?,
-            Finding::Lead { lead, traffic } => {
-                format!("{}, {}", circumstances(lead.to.row), rows::lead(summary, lead, traffic.as_ref()))
-            }
-            Finding::Range(extremes) => rows::range(summary, extremes),
-            Finding::Event(figure) => rows::event(summary, figure),
-            Finding::Single(figure) => rows::single(summary, figure),
+            Finding::FailedThreshold(result, check) => thresholds::failure(summary, result, check),
+            Finding::Single(figure) => single::statement(summary, figure),
+            Finding::Ratio(ends) => comparison::ratio(summary, ends),
+            Finding::Contrast { axis: None, claims } => comparison::variants(claims),
+            Finding::Contrast { axis: Some(axis), claims } => comparison::parameter(summary, axis, claims),
+            Finding::Range(changes) => comparison::range(summary, changes),
         })
     }
 
-    /// What a trace does to the finding's bandwidth.
-    fn caveats(&self) -> impl Iterator<Item = String> {
-        let is_ratio = matches!(self.finding, Finding::Ratio(_) | Finding::RatioTrend(..));
-        let snapshot = if is_ratio { supplements::missing_snapshot(self.summary) } else { None };
-        snapshot.into_iter().chain(supplements::idle_end(self.summary, &self.named_metrics()))
+    /// What a trace leaves out of a ratio of traffic.
+    fn missing_snapshot(&self) -> Option<String> {
+        let mut traces = self.summary.conditions().into_iter().filter_map(|cluster| cluster.trace);
+        (matches!(self.finding, Finding::Ratio(_)) && traces.any(|trace| trace.lacks_snapshot))
+            .then(|| "That counts only the keys that the trace wrote".to_owned())
+    }
+
+    /// Says that the mean bandwidth is diluted by the time after a trace's end.
+    fn idle_end(&self) -> Option<String> {
+        let is_notable =
+            |cluster: &&Conditions| cluster.idle_seconds() > NOTABLE_IDLE_FRACTION * cluster.measured_seconds;
+        let clusters = self.summary.conditions().into_iter();
+        let longest = clusters.filter(is_notable).map(Conditions::idle_seconds).reduce(f64::max)?;
+        let is_about_bandwidth = self.named_metrics().iter().any(|metric| metric.unit == Unit::Rate);
+        is_about_bandwidth
+            .then(|| format!("That includes {} without writes after the trace's end", time(longest)))
     }
 
     fn describe(&self) -> String {
@@ -89,14 +100,14 @@ impl Answer<'_> {
     }
 }
 
-fn best_setting(summary: &Summary, best: &Figure<'_>, rivals: &[&Row]) -> String {
-    let name = |row| summary.row_label(row, &summary.parameters());
-    let others = match rivals {
-        [] => return format!("Cheapest passing setting: {}, at {}", name(best.row), amount(best)),
-        [only] => name(only),
-        several => format!("{} others", several.len()),
-    };
-    format!("Cheapest passing settings, within the noise: {} ({}) and {others}", name(best.row), amount(best))
+/// Names the runner-up unless the runs show that it sends more.
+fn best_setting(summary: &Summary, best: &Figure<'_>, next: Option<&Change<'_>>) -> String {
+    let [best, next] = [Some(best), next.filter(|next| !next.differs()).map(|next| &next.to)].map(|figure| {
+        figure.map(|figure| {
+            format!("{}, at {}", summary.row_label(figure.row, &summary.parameters()), amount(figure))
+        })
+    });
+    format!("Cheapest passing setting: {}", best.iter().chain(&next).join(". The next is "))
 }
 
 /// A title such as "Sweep of delta on 100 nodes, by fanout (crash)". `subject` is its first words.

@@ -1,6 +1,6 @@
 //! Standalone SVG output for `--plot`.
 
-use rumormill_results::{Metric, Report, text::capitalize};
+use rumormill_results::{Metric, Parameter, Report, text::capitalize};
 
 use super::{
     Drawing, Timeline, load,
@@ -52,8 +52,8 @@ impl Plot {
         }
         if !self.metrics.is_empty() {
             let metrics = self.metrics.iter().copied();
-            return draw(match answer.numeric_axis() {
-                Some(axis) => metrics.flat_map(|metric| curves(summary, &axis, metric)).collect(),
+            return draw(match Parameter::axis(&summary.parameters()) {
+                Some(axis) => metrics.flat_map(|metric| curves(summary, axis, metric)).collect(),
                 None => metrics.map(column).collect(),
             });
         }

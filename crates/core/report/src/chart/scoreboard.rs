@@ -11,10 +11,10 @@ use super::{
     svg::{Anchor, BOLD, Svg, text_width, truncate},
 };
 use crate::{
-    answer::{Answer, is_clear_winner},
+    answer::is_clear_winner,
     distribution::{bins, shared_scale},
     format::ratio,
-    layout::{Cell, with_warning_markers},
+    layout::{Cell, Ratios, with_warning_markers},
     scale::Scale,
 };
 
@@ -72,10 +72,10 @@ fn row_height(report: &Report, size: Size) -> f64 {
 }
 
 /// The first column: each row's name, and its traffic relative to the baseline.
-pub(crate) fn relative_column(report: &Report, answer: &Answer<'_>, size: Size) -> Chart {
+pub(crate) fn relative_column(report: &Report, size: Size) -> Chart {
     let entries = entries(report);
     let height = row_height(report, size);
-    let ratios = answer.ratios();
+    let ratios = Ratios::new(&report.summary);
     let largest = ratios.by_row.values().copied().fold(0.0, f64::max);
 
     let mut svg = Svg::new(size.width, height * entries.len() as f64 + AXIS_HEIGHT);

@@ -2,25 +2,25 @@
 
 use itertools::Itertools;
 use maud::{Markup, html};
-use rumormill_results::{Parameter, Row, metric, text::list, units};
+use rumormill_results::{Parameter, Row, Summary, metric, text::list, units};
 
 use super::{
     figures::{PARTS, parts, stacked_bar},
     tone_class,
 };
 use crate::{
-    answer::{Answer, Change, Figure, compared_metrics, series},
+    answer::{Answer, Change, Figure},
     chart::{color, colors},
-    layout::{Cell, with_warning_markers},
+    layout::{Cell, Ratios, with_warning_markers},
 };
 
 pub(super) fn choices(answer: &Answer<'_>, axis: &Parameter) -> Markup {
     let summary = answer.summary;
     let mut others = summary.parameters();
     others.retain(|other| other.key != axis.key);
-    let all = series(summary, axis);
+    let all = summary.series(&summary.rows, axis);
     let colors = colors(all.iter().map(|rows| rows[0].variant.as_str()));
-    let ratios = answer.ratios().by_row;
+    let ratios = Ratios::new(summary).by_row;
 
     html! {
         div.cards.choices {
@@ -38,7 +38,7 @@ pub(super) fn choices(answer: &Answer<'_>, axis: &Parameter) -> Markup {
                             span { (with_warning_markers(&label, &[row.name()], &summary.warnings)) }
                             (bar(row, largest))
                             b.(tone_class(cell.tone)) { (cell.text) }
-                            (change(rows[0], row, ratios.get(&row.name()).copied()))
+                            (change(summary, rows, row, ratios.get(&row.name()).copied()))
                         }
                     }
                     p.note { (latencies(answer, rows)) }
@@ -63,13 +63,15 @@ fn bar(row: &Row, largest: f64) -> Markup {
     }
 }
 
-/// The change from the baseline, which is bold if it is beyond the noise.
-fn change(baseline: &Row, row: &Row, ratio: Option<f64>) -> Markup {
+/// The change from the first of `rows`, which is bold if the runs show a difference.
+fn change(summary: &Summary, rows: &[&Row], row: &Row, ratio: Option<f64>) -> Markup {
+    let baseline = rows[0];
+    let change = Change::between(summary, [baseline, row], metric::BANDWIDTH, rows.len() - 1);
     let text = ratio.map(|ratio| units::change(ratio - 1.0)).unwrap_or_default();
     html! {
         @if row.point == baseline.point {
             small { "baseline" }
-        } @else if Change::between(baseline, row, metric::BANDWIDTH).is_some() {
+        } @else if change.is_some_and(|change| change.differs()) {
             b { (text) }
         } @else {
             small { (text) }
@@ -78,10 +80,10 @@ fn change(baseline: &Row, row: &Row, ratio: Option<f64>) -> Markup {
 }
 
 fn latencies(answer: &Answer<'_>, rows: &[&Row]) -> String {
-    let metrics = compared_metrics(answer.summary).into_iter().filter(|&metric| metric != metric::BANDWIDTH);
+    let metrics = answer.metrics().into_iter().filter(|metric| metric.is_latency());
     let facts = metrics.filter_map(|metric| {
-        let extremes =
-            Figure::extremes(rows.iter().copied(), metric)?.map(|figure| figure.value.show(metric.unit));
+        let figures = Figure::ascending(rows.iter().copied(), metric);
+        let extremes = [figures.first()?, figures.last()?].map(|figure| figure.value.show(metric.unit));
         Some(format!("{} is {}", metric.noun(), extremes.iter().unique().join(" to ")))
     });
     let facts = Vec::from_iter(facts);

@@ -93,7 +93,7 @@ pub(super) fn scoreboard(report: &Report, answer: &Answer<'_>, metrics: &[Metric
         height,
     };
     let first_size = size(leading.len() + 1, 20.0 + 73.0 * report.summary.rows.len().min(5) as f64);
-    let names = relative_column(report, answer, first_size);
+    let names = relative_column(report, first_size);
 
     let figure = |metric, labels, size: Size| {
         let wide = column(report, metric, labels, size);

@@ -106,7 +106,8 @@ fn curve_grid(summary: &Summary, axis: &Parameter, metrics: &[Metric]) -> Markup
 /// The histograms, and the curves of the metrics that aren't `shown` already.
 fn sweep_folds(report: &Report, answer: &Answer<'_>, shown: &[Metric]) -> Markup {
     let others: Vec<_> = varying_metrics(&report.summary).filter(|metric| !shown.contains(metric)).collect();
-    let curves = answer.numeric_axis().map(|axis| curve_grid(&report.summary, &axis, &others));
+    let curves =
+        Parameter::axis(&report.summary.parameters()).map(|axis| curve_grid(&report.summary, axis, &others));
     html! { (histograms(report, answer)) (folded("More charts", curves.unwrap_or_default())) }
 }
 

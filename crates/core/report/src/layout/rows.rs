@@ -3,7 +3,7 @@
 use itertools::Itertools;
 use rumormill_results::{Conditions, Metric, Point, Row, Status, Summary, metric};
 
-use super::{Cell, Priority, Table, Tone, with_warning_markers};
+use super::{Cell, Priority, Ratios, Table, Tone, with_warning_markers};
 use crate::{Answer, MAIN_HISTOGRAMS, format::ratio};
 
 impl Table {
@@ -72,7 +72,7 @@ pub(crate) fn table(answer: &Answer<'_>, rows: &[&Row], metrics: &[Metric]) -> T
         table.ranked_column(priority, metric.heading(), cells);
 
         if metric == summary.ratio_metric.metric() && summary.cheapest_passing.is_none() {
-            let ratios = answer.ratios();
+            let ratios = Ratios::new(summary);
             let heading = ratios.choice.as_ref().map_or(["", "relative"], |choice| ["relative to", choice]);
             let cells = rows.iter().map(|row| ratios.by_row.get(&row.name()).copied().map(ratio));
             table.ranked_column(Priority::High, heading, cells);

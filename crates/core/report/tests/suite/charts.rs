@@ -55,15 +55,15 @@ fn charts_use_the_key_with_the_most_numbers_and_logarithmic_axes_for_large_range
 
     let words = ["push", "pull"].map(|way| run("delta", 5.0).at(&format!("spread={way}")));
     let page = html(&words);
-    assert_eq!(attributes(&page, "data-chart"), ["bandwidth"], "keys with names get bars");
-    assert!(page.contains(">spread push</text>"), "{page}");
-    assert!(page.contains(">spread pull</text>"), "{page}");
+    assert_eq!(page.matches(r#"class="bar whole""#).count(), 2, "keys with names get bars");
+    assert!(page.contains("<span>push</span>"), "{page}");
+    assert!(page.contains("<span>pull</span>"), "{page}");
 }
 
 #[test]
 fn a_chart_of_three_keys_has_panels_with_equal_axes_and_names_instead_of_keys() {
     let mut runs = Vec::new();
-    for nodes in [50, 100, 200] {
+    for nodes in [25, 50, 100, 200] {
         for loss in ["0.0", "0.05"] {
             for fanout in [2, 4, 6, 8] {
                 let point = format!("cluster.nodes={nodes}, network.loss={loss}, node.fanout={fanout}");

@@ -1,7 +1,7 @@
 //! A title gives the answer, but never claims more than was measured.
 
 use rumormill_report::{Detail, Layout, html};
-use rumormill_results::{Problem, Report, Run, metric};
+use rumormill_results::{Problem, Report, Run, Severity, Statistic, metric};
 
 use crate::support::{Synthetic, evaluate, render, report, run, saturated};
 
@@ -41,30 +41,115 @@ fn a_run_has_a_confident_title_only_if_nothing_went_wrong() {
     assert!(title(&report(&[plain().problem(Problem::interrupted())])).starts_with("Stopped early"));
 }
 
-#[test]
-fn a_winner_must_lead_by_more_than_the_noise_and_lose_nothing() {
-    let has_winner = |bandwidths: [f64; 3], undelivered: u64| {
-        let mine = bandwidths
-            .map(|rate| writing("mine", rate).with(|run| run.metrics.set(metric::UNDELIVERED, undelivered)));
-        let yours = [499.0, 500.0, 501.0].map(|rate| writing("yours", rate));
-        title(&report(&[mine, yours].concat())).contains("mine sends 20.0% less than yours")
-    };
+/// A run of each bandwidth.
+fn repeated(name: &str, bandwidths: &[f64]) -> Vec<Run> {
+    bandwidths.iter().map(|&bandwidth| writing(name, bandwidth)).collect()
+}
 
-    assert!(has_winner([399.0, 400.0, 401.0], 0));
-    assert!(!has_winner([200.0, 400.0, 600.0], 0));
-    assert!(!has_winner([399.0, 400.0, 401.0], 1));
+/// Three runs at each fanout, which vary by 0.2%.
+fn by_fanout(bandwidths: &[f64]) -> Vec<Run> {
+    let rows = bandwidths.iter().zip(1..).map(|(mean, fanout)| {
+        let runs = repeated("delta", &[mean - 1.0, *mean, mean + 1.0]);
+        runs.into_iter().map(move |run| run.at(&format!("node.fanout={fanout}")))
+    });
+    rows.flatten().collect()
 }
 
 #[test]
-fn a_size_sweep_gives_the_ratio_at_both_ends() {
-    let runs = [10, 20].map(|nodes| {
-        let variants = [writing("full", 100.0 * f64::from(nodes)), writing("delta", 100.0)];
-        variants.map(|run| run.at(&format!("cluster.nodes={nodes}")))
+fn the_test_chooses_the_verb_but_both_values_are_always_quoted() {
+    let unknown = "bandwidth is 400 B/s for mine and 500 B/s for yours";
+    for (mine, expected) in [
+        (&[399.0, 400.0, 401.0][..], "mine sends less than yours (400 B/s vs. 500 B/s per node)"),
+        (&[599.0, 600.0, 601.0], "yours sends less than mine (500 B/s vs. 600 B/s per node)"),
+        (&[489.0, 490.0, 491.0], "bandwidth is within 5% (490 B/s for mine and 500 B/s for yours)"),
+        (&[399.0, 401.0], unknown),
+        (&[200.0, 400.0, 600.0], unknown),
+        // `diff` fails on a change this large that holds in every run.
+        (&[150.0, 300.0, 450.0], "bandwidth is 300 B/s for mine and 500 B/s for yours"),
+        (&[400.0, 500.0, 606.0], "bandwidth is 502 B/s for mine and 500 B/s for yours"),
+    ] {
+        let runs = [repeated("mine", mine), repeated("yours", &[499.0, 500.0, 501.0])].concat();
+        assert_eq!(title(&report(&runs)), format!("At 100 nodes, {expected}"));
+    }
+}
+
+#[test]
+fn more_runs_break_a_tie() {
+    let is_ranked = |count| {
+        let noisy =
+            |mean: f64, step| Vec::from_iter((0..count).map(|run| mean + 60.0 * f64::from(run * step % 3)));
+        let runs = [repeated("mine", &noisy(340.0, 1)), repeated("yours", &noisy(440.0, 2))].concat();
+        title(&report(&runs)).contains("mine sends less")
+    };
+    assert!(!is_ranked(3) && is_ranked(30));
+}
+
+#[test]
+fn a_row_that_lost_data_is_not_ranked() {
+    let mine = repeated("mine", &[399.0, 400.0, 401.0]).into_iter();
+    let mut runs = Vec::from_iter(mine.map(|run| run.with(|run| run.metrics.set(metric::UNDELIVERED, 1))));
+    runs.extend(repeated("yours", &[499.0, 500.0, 501.0]));
+    assert_eq!(
+        title(&report(&runs)),
+        "At 100 nodes, yours sends an average of 500 B/s per node. mine failed to deliver 3 writes in 3 runs"
+    );
+}
+
+#[test]
+fn a_size_sweep_gives_the_range_of_the_ratio() {
+    let runs = [(10, 1_000.0), (20, 3_000.0), (30, 2_000.0)].map(|(nodes, full)| {
+        [writing("full", full), writing("delta", 100.0)].map(|run| run.at(&format!("cluster.nodes={nodes}")))
     });
     assert_eq!(
         title(&report(&runs.concat())),
-        "From 10 nodes to 20 nodes, full-state gossip sends 10.0× to 20.0× as much as delta gossip"
+        "Full-state gossip sends from 10.0× (10 nodes) to 30.0× (20 nodes) as much as delta gossip when 2.00% of the \
+         state changes per second"
     );
+}
+
+#[test]
+fn the_busiest_node_is_named_only_beyond_luck() {
+    let names = |busiest: f64, peak: f64| {
+        let run = writing("delta", 1_000.0).with(|run| {
+            run.metrics.set(metric::BANDWIDTH_CLUSTER, 100_000.0);
+            run.metrics.set(metric::BANDWIDTH_NODE_MAX, busiest);
+            run.metrics.set(metric::BANDWIDTH.at(Statistic::Max), peak);
+        });
+        render(&report(&[run]), Detail::Summary).contains("busiest")
+    };
+
+    assert!(names(10_000.0, 12_000.0), "busy in every second");
+    assert!(!names(10_000.0, 150_000.0), "two bursts in 30 s");
+    assert!(names(60_000.0, 1_800_000.0), "most of the cluster's traffic");
+    assert!(!names(2_000.0, 2_100.0), "steady, but not far above the mean");
+}
+
+#[test]
+fn the_valid_rows_of_a_sweep_give_its_answer() {
+    let mut runs = by_fanout(&[500.0, 1_000.0]);
+    runs.push(writing("delta", 9_000.0).at("node.fanout=3").problem(saturated()));
+    let invalid = "The result is invalid (cpu-overload) for delta with fanout 3";
+
+    let answer = "As fanout goes from 1 to 2, bandwidth rises from 500 B/s to 1.00 kB/s";
+    assert_eq!(title(&report(&runs)), format!("{answer}. {invalid}"));
+    let answer = "Cheapest passing setting: fanout 1, at 500 B/s. Of the 3 settings, 2 pass";
+    assert_eq!(title(&evaluate(&runs, "convergence < 1s")), format!("{answer}. {invalid}"));
+
+    runs.push(writing("delta", 1.0).at("node.fanout=4").problem(Problem::interrupted()));
+    assert!(title(&report(&runs)).starts_with("Invalid result"));
+}
+
+#[test]
+fn a_sweep_is_not_told_to_raise_its_own_key() {
+    let advises = |is_full: [bool; 2]| {
+        let runs = ["1mbit", "2mbit"].into_iter().zip(is_full).map(|(rate, is_full)| {
+            let run = writing("delta", 500.0).at(&format!("network.rate={rate}"));
+            let problem = Problem::new(Severity::Warning, "link-full", "It was full. Raise network.rate.");
+            if is_full { run.problem(problem) } else { run }
+        });
+        render(&report(&Vec::from_iter(runs)), Detail::Summary).contains("Raise")
+    };
+    assert!(!advises([true, false]) && advises([true, true]));
 }
 
 #[test]
@@ -94,13 +179,25 @@ fn only_a_pass_is_green() {
 }
 
 #[test]
-fn a_trend_that_turns_around_names_its_extremes() {
-    let runs = [(1, 500.0), (2, 100.0), (3, 490.0)]
-        .map(|(fanout, rate)| writing("delta", rate).at(&format!("node.fanout={fanout}")));
-    assert_eq!(
-        title(&report(&runs)),
-        "Bandwidth falls from 500 B/s to 100 B/s as fanout grows from 1 to 2. With fanout 3, bandwidth is 490 B/s"
-    );
+fn a_parameter_goes_to_the_value_whose_figures_are_furthest_from_its_first() {
+    for (bandwidths, expected) in [
+        ([500.0, 100.0, 490.0], "As fanout goes from 1 to 2, bandwidth falls from 500 B/s to 100 B/s"),
+        (
+            [500.0, 505.0, 510.0],
+            "As fanout goes from 1 to 3, bandwidth stays within 5% (500 B/s and 510 B/s)",
+        ),
+        ([500.0, 510.0, 505.0], "Bandwidth ranges from 500 B/s (fanout 1) to 510 B/s (fanout 2)"),
+    ] {
+        assert_eq!(title(&report(&by_fanout(&bandwidths))), expected);
+    }
+}
+
+#[test]
+fn a_figure_that_dips_on_the_way_does_not_stay() {
+    let runs = by_fanout(&[500.0, 400.0, 500.0]).into_iter().zip(0..);
+    let runs = Vec::from_iter(runs.map(|(run, index)| run.writes(&[(30, 1_000 << (index / 3))])));
+    let title = title(&report(&runs));
+    assert!(title.ends_with("and bandwidth is 500 B/s and 500 B/s"), "{title}");
 }
 
 #[test]

@@ -88,6 +88,7 @@ impl Metric {
     /// The title of its card or chart, and the line below it.
     pub fn card_heading(self) -> [String; 2] {
         match self.names.card {
+            Some(heading) if self.statistic.is_none() => heading.map(str::to_owned),
             Some([title, meaning]) => [title.to_owned(), format!("{meaning}, {}", self.statistic_noun())],
             None => [self.description.to_owned(), self.name()],
         }

@@ -69,6 +69,8 @@ metrics! {
         BANDWIDTH_NODE_P99 = "bandwidth-node-p99", Rate, Scalar, Lower, Max, Listed;
         /// Bandwidth (sent per node), max over nodes
         #[noun("the busiest node's bandwidth")]
+        #[heading("busiest", "node")]
+        #[card("Busiest node", "sent by that node, mean")]
         BANDWIDTH_NODE_MAX = "bandwidth-node-max", Rate, Scalar, Lower, Max, Main;
         /// Cluster-wide bandwidth
         #[noun("cluster-wide bandwidth")]

@@ -1,6 +1,6 @@
 //! Whether a row did the work that it was given, so that it may be compared with others.
 
-use crate::{Row, code, metric};
+use crate::{Metric, Row, Unit, code, metric};
 
 /// A link or CPU that is busier than this has no room to catch up.
 const FULL_UTILIZATION: f64 = 0.9;
@@ -25,6 +25,19 @@ impl Row {
         // Slow gossip supersedes writes without being overloaded.
         let wanted = if is_full { required } else { required * (1.0 - value(metric::SUPERSEDED)) };
         (is_full || value(metric::BACKLOG_GROWS) > 0.0) && value(metric::DELIVERED) < wanted
+    }
+
+    /// Whether both rows did the same work, so that a difference in this metric may rank them.
+    pub fn is_comparable_with(&self, other: &Self, metric: Metric) -> bool {
+        let is_lower = self.metrics.or_zero(metric) < other.metrics.or_zero(metric);
+        let [lower, higher] = if is_lower { [self, other] } else { [other, self] };
+        // A protocol that only broadcasts events has less to do than one that replicates state.
+        let has_less_work = lower.variant != higher.variant && higher.has_state() && !lower.has_state();
+        let has_fair_traffic =
+            !has_less_work && self.has_representative_traffic() && other.has_representative_traffic();
+
+        let is_traffic = matches!(metric.unit, Unit::Rate | Unit::Bytes);
+        self.is_healthy() && other.is_healthy() && (has_fair_traffic || !is_traffic)
     }
 
     /// Whether its traffic is what its workload costs.

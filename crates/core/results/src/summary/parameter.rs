@@ -1,10 +1,12 @@
 //! The parameters of a sweep: scenario keys that have a list of values.
 
+use std::collections::BTreeMap;
+
 use itertools::Itertools;
 use rumormill_protocol::{parse_duration, settings::KeyUnit};
 use rumormill_scenario::{Rate, fixed_unit};
 
-use super::Point;
+use super::{Point, Row, Summary};
 use crate::format::{age, bits, bytes, percent, short_number};
 
 const NODES: &str = "cluster.nodes";
@@ -184,6 +186,35 @@ impl Parameter {
     }
 }
 
+impl Summary {
+    /// The swept parameter, if it is the only one and its values aren't numbers.
+    pub fn only_choice(&self) -> Option<Parameter> {
+        self.parameters().into_iter().exactly_one().ok().filter(|axis| !axis.is_numeric())
+    }
+
+    /// Groups those of `rows` that differ only along `axis`, in the order of its values.
+    pub fn series<'a>(&self, rows: impl IntoIterator<Item = &'a Row>, axis: &Parameter) -> Vec<Vec<&'a Row>> {
+        // Without several variants per point, a row may be named after the point.
+        let has_variants = self.has_variants();
+        let mut indexes = BTreeMap::new();
+        let mut all: Vec<Vec<&Row>> = Vec::new();
+        for row in rows {
+            let others: Vec<_> = row.point.pairs().filter(|(key, _)| *key != axis.key).collect();
+            let index = *indexes.entry((has_variants.then_some(&row.variant), others)).or_insert(all.len());
+            all.resize(all.len().max(index + 1), Vec::new());
+            all[index].push(row);
+        }
+
+        for rows in &mut all {
+            rows.sort_by_cached_key(|row| {
+                let own = row.point.value(&axis.key);
+                axis.values.iter().position(|value| *value == own)
+            });
+        }
+        all
+    }
+}
+
 /// The last part of a key, for column headings.
 pub fn last_key_segment(key: &str) -> &str {
     key.rsplit('.').next().unwrap_or(key)
@@ -192,7 +223,7 @@ pub fn last_key_segment(key: &str) -> &str {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Conditions, Row, Summary};
+    use crate::Conditions;
 
     #[test]
     fn values_have_the_unit_that_their_key_declares() {

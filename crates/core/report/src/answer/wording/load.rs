@@ -8,7 +8,7 @@ use rumormill_results::{
     text::list,
 };
 
-use super::rows::gossip;
+use super::phrases::gossip;
 
 /// With more tests, a title names only the extremes.
 const MAX_NAMED_TESTS: usize = 3;

@@ -1,12 +1,15 @@
 //! The noun phrases that several kinds of sentences share.
 
-use rumormill_results::{Parameter, Row, Summary, format::pluralize, metric, text::list};
+use rumormill_results::{Metric, Parameter, Row, Summary, format::pluralize, metric, text::list};
 use rumormill_scenario::{FaultKind, key};
 
 use crate::{
     answer::{Figure, event},
     format::cluster_sizes,
 };
+
+/// Further rows are only counted.
+pub(super) const MAX_NAMED_ROWS: usize = 3;
 
 /// More kinds of events are only counted.
 const MAX_NAMED_EVENTS: usize = 2;
@@ -16,15 +19,24 @@ pub(super) fn amount(figure: &Figure<'_>) -> String {
     format!("{bound}{}", figure.metric.unit.show(figure.value.number))
 }
 
-/// `1.20 s to 1.35 s`, or one amount if both look the same.
-pub(super) fn span(extremes: &[Figure<'_>; 2]) -> String {
-    let [low, high] = extremes.each_ref().map(amount);
-    if low == high { low } else { format!("{low} to {high}") }
+/// What a cluster does in the time that a metric measures.
+pub(super) fn action(metric: Metric) -> Option<&'static str> {
+    Some(match metric {
+        metric::CONVERGENCE => "converges",
+        metric::DETECTION => "detects a crash",
+        metric::CATCH_UP => "catches up",
+        metric::RECOVERY => "restores its membership",
+        metric::JOIN_PROPAGATION => "spreads a join",
+        metric::LEAVE_PROPAGATION => "spreads a leave",
+        metric::ELECTION_LATENCY => "elects a new leader",
+        metric::DECISION => "reaches a decision",
+        metric::BOOT => "forms the cluster",
+        _ => return None,
+    })
 }
 
-/// Qualifies a tie, which more runs might break.
-pub(super) fn in_one_run(summary: &Summary) -> &'static str {
-    if summary.rows.iter().all(|row| row.samples.runs == 1) { " in a single run" } else { "" }
+pub(super) fn gossip(strategy: &str) -> String {
+    format!("{} gossip", if strategy == "full" { "full-state" } else { strategy })
 }
 
 /// `40 nodes`.
@@ -112,6 +124,8 @@ pub(super) fn with_unit(axis: &Parameter, labels: &str) -> String {
 pub(super) fn axis_values(axis: &Parameter, labels: &str) -> String {
     if is_cluster_size(axis) || axis.is_total_write_rate() {
         with_unit(axis, labels)
+    } else if axis.key == key::ON.path {
+        labels.to_owned()
     } else {
         format!("{} {labels}", axis.noun())
     }

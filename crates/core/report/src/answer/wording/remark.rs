@@ -6,9 +6,8 @@ use rumormill_results::{Row, format::write_rate, metric, units};
 use super::{
     load,
     phrases::{amount, axis_noun},
-    sweeps::alternatives,
 };
-use crate::answer::{Answer, Figure, Finding, compared_latencies};
+use crate::answer::{Answer, Figure, View};
 
 /// Fewer superseded or late writes than this fraction aren't worth mentioning.
 const NOTICEABLE_FRACTION: f64 = 0.05;
@@ -21,33 +20,16 @@ impl Answer<'_> {
 
     fn context(&self) -> Option<String> {
         let summary = self.summary;
-        match (&self.finding, summary.load_tests(), &summary.rows[..]) {
-            (_, [test], _) => load::remark(test),
-            (_, [_, ..], _) => load::assumption(summary),
-            (_, _, [row]) => {
+        match (summary.load_tests(), &summary.rows[..], self.view()) {
+            ([test], ..) => load::remark(test),
+            ([_, ..], ..) => load::assumption(summary),
+            (_, [row], _) => {
                 let cluster = amount(&Figure::of(row, metric::BANDWIDTH_CLUSTER)?);
-                let busiest = amount(&Figure::of(row, metric::BANDWIDTH_NODE_MAX)?);
-                let shortfall = shortfall(row).unwrap_or_default();
-                Some(format!(
-                    "The whole cluster sends {cluster}, and its busiest node averages {busiest}.{shortfall}"
-                ))
+                Some(format!("The whole cluster sends {cluster}.{}", shortfall(row).unwrap_or_default()))
             }
-            (Finding::Ratio(headline), ..) => Some(format!(
-                "{} of the state changes per second.",
-                units::percent(headline.changed_fraction_per_second)
-            )),
-            (Finding::Effect { axis, .. }, ..) if !axis.is_numeric() && self.moves_only_bandwidth() => {
-                let latencies = compared_latencies(summary);
-                let ignores_cpu = axis.is_node_setting()
-                    && summary.conditions().iter().all(|cluster| !cluster.is_real_time());
-                let caveat = if ignores_cpu { ", but virtual time leaves out its CPU cost" } else { "" };
-                (!latencies.is_empty()).then(|| {
-                    format!(
-                        "The choice of {} has no clear effect on {}{caveat}.",
-                        axis_noun(axis),
-                        alternatives(&latencies)
-                    )
-                })
+            (.., View::Choices(axis)) if axis.is_node_setting() => {
+                let is_virtual = summary.conditions().iter().all(|cluster| !cluster.is_real_time());
+                is_virtual.then(|| format!("Virtual time leaves out the CPU cost of {}.", axis_noun(&axis)))
             }
             _ => None,
         }

@@ -1,18 +1,19 @@
 //! Two-sided t-tests for a difference between two means.
 
-use rumormill_results::mean;
 use statrs::function::beta::{beta_reg, inv_beta_reg};
+
+use crate::mean;
 
 /// The mean of at least two values.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct SampleMean {
-    pub(crate) mean: f64,
-    pub(crate) standard_error: f64,
-    pub(crate) count: usize,
+pub(super) struct SampleMean {
+    mean: f64,
+    standard_error: f64,
+    count: usize,
 }
 
 impl SampleMean {
-    pub(crate) fn new(values: &[f64]) -> Self {
+    pub(super) fn new(values: &[f64]) -> Self {
         let (mean, standard_error) = mean(values);
         Self { mean, standard_error, count: values.len() }
     }
@@ -24,7 +25,7 @@ impl SampleMean {
 
 /// The estimated difference between two means.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(crate) struct TTest {
+pub struct TTest {
     difference: f64,
     standard_error: f64,
     degrees_of_freedom: f64,
@@ -32,14 +33,14 @@ pub(crate) struct TTest {
 
 impl TTest {
     /// Compares paired samples.
-    pub(crate) fn paired(old: &[f64], new: &[f64]) -> Self {
+    pub(super) fn paired(old: &[f64], new: &[f64]) -> Self {
         let differences: Vec<f64> = old.iter().zip(new).map(|(old, new)| new - old).collect();
         let sample @ SampleMean { mean, standard_error, .. } = SampleMean::new(&differences);
         Self { difference: mean, standard_error, degrees_of_freedom: sample.degrees_of_freedom() }
     }
 
     /// Compares independent samples whose variances may differ (Welch 1947, Biometrika 34).
-    pub(crate) fn welch(old: SampleMean, new: SampleMean) -> Self {
+    pub(super) fn welch(old: SampleMean, new: SampleMean) -> Self {
         let standard_error = old.standard_error.hypot(new.standard_error);
         let weights =
             [old, new].map(|side| (side.standard_error / standard_error).powi(4) / side.degrees_of_freedom());
@@ -47,7 +48,8 @@ impl TTest {
         Self { difference: new.mean - old.mean, standard_error, degrees_of_freedom }
     }
 
-    pub(crate) fn p_value(self) -> f64 {
+    /// The chance of a difference at least this large if the means are really equal.
+    pub fn p_value(self) -> f64 {
         let Self { difference, standard_error, degrees_of_freedom } = self;
         if standard_error == 0.0 {
             return if difference == 0.0 { 1.0 } else { 0.0 };
@@ -60,7 +62,7 @@ impl TTest {
     }
 
     /// The confidence interval of the difference, which excludes 0 if the p-value is below `significance`.
-    pub(crate) fn interval(self, significance: f64) -> [f64; 2] {
+    pub fn interval(self, significance: f64) -> [f64; 2] {
         let margin = self.standard_error * critical_value(significance, self.degrees_of_freedom.max(1.0));
         [self.difference - margin, self.difference + margin]
     }
@@ -69,12 +71,12 @@ impl TTest {
 /// The two-sided tail probability of Student's t with `freedom` degrees of freedom.
 ///
 /// The value is I_x(ν/2, 1/2) with x = ν/(ν + t²) (Abramowitz and Stegun 26.7.1).
-pub(super) fn student_tail(t: f64, freedom: f64) -> f64 {
+fn student_tail(t: f64, freedom: f64) -> f64 {
     if t.is_nan() { 1.0 } else { beta_reg(freedom / 2.0, 0.5, freedom / (freedom + t * t)) }
 }
 
 /// The inverse of [`student_tail`].
-pub(super) fn critical_value(probability: f64, freedom: f64) -> f64 {
+fn critical_value(probability: f64, freedom: f64) -> f64 {
     (freedom / inv_beta_reg(freedom / 2.0, 0.5, probability) - freedom).sqrt()
 }
 

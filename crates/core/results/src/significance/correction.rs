@@ -1,10 +1,31 @@
 //! Corrects p-values for the number of tests.
 
+use super::SIGNIFICANCE;
+
+/// The result of correcting a family of tests.
+pub struct Correction {
+    /// The adjusted p-values, in the order of the tests.
+    pub p_values: Vec<f64>,
+    /// The significance level at which a single test's interval agrees with its adjusted p-value (Benjamini and
+    /// Yekutieli 2005, JASA 100).
+    pub level: f64,
+}
+
+impl Correction {
+    /// Takes the p-value of every test, whatever its outcome.
+    pub fn new(p_values: &[f64]) -> Self {
+        let p_values = benjamini_hochberg(p_values);
+        let discoveries = p_values.iter().filter(|&&p_value| p_value <= SIGNIFICANCE).count();
+        let level = SIGNIFICANCE * discoveries.max(1) as f64 / p_values.len().max(1) as f64;
+        Self { p_values, level }
+    }
+}
+
 /// Adjusts p-values to control the false discovery rate (Benjamini and Hochberg 1995, JRSS B 57).
 ///
 /// If nothing has changed, a false positive is no more likely than with a single test. Unlike Holm's method,
 /// it keeps its power when one regression shows up in many rows of a sweep.
-pub(crate) fn benjamini_hochberg(p_values: &[f64]) -> Vec<f64> {
+fn benjamini_hochberg(p_values: &[f64]) -> Vec<f64> {
     let mut order: Vec<usize> = (0..p_values.len()).collect();
     order.sort_by(|&a, &b| p_values[a].total_cmp(&p_values[b]));
 
