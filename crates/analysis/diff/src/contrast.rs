@@ -1,25 +1,26 @@
 //! Words the largest changes in the table of a comparison that doesn't fail.
 
-use rumormill_results::{Summary, format::percent, metric};
+use itertools::Itertools;
+use rumormill_results::{Summary, format::percent, metric, text::capitalize};
 
-use crate::{ComparedMetric, Comparison, Finding, Sides, sides::row_name};
+use crate::{ComparedMetric, Comparison, Finding, Sides};
 
 impl Comparison {
     /// Compares two settings. The table's bandwidth is a mean, so any hub gets a sentence of its own.
     pub(crate) fn contrast(&self, summary: &Summary) -> String {
-        let hubs = self.diff.rows.iter().filter(|row| {
-            row.metric == metric::BANDWIDTH_NODE_MAX
-                && self
-                    .summary_rows(summary, &row.point, &row.variant)
-                    .iter()
-                    .any(|side| summary.has_hub(side))
+        let rows = self.diff.rows.iter().filter(|row| row.metric == metric::BANDWIDTH_NODE_MAX);
+        let hubs = rows.filter_map(|row| {
+            let sides = self.summary_rows(summary, &row.point, &row.variant);
+            sides.iter().any(|side| summary.has_hub(side)).then_some((row, sides))
         });
-        let busiest = hubs.max_by(|left, right| left.old.max(left.new).total_cmp(&right.old.max(right.new)));
-        let hub = busiest.map(|row| {
-            let Sides { old, new } = row.means().map(|mean| mean.show(row.metric.unit));
-            format!(". The busiest node sends {old} and {new}{}", self.place(row))
+        let largest =
+            hubs.max_by(|(left, _), (right, _)| left.old.max(left.new).total_cmp(&right.old.max(right.new)));
+
+        let hub = largest.map(|(row, sides)| {
+            let mut values = sides.iter().map(|side| row.metric.unit.show(side.metrics.or_zero(row.metric)));
+            capitalize(&format!("{}the busiest node sends {}", self.place(row), values.join(" and ")))
         });
-        self.largest_changes(summary) + &hub.unwrap_or_default()
+        [self.largest_changes(summary)].into_iter().chain(hub).join(". ")
     }
 
     /// The largest change, and the largest in the other direction.
@@ -47,18 +48,18 @@ impl Comparison {
         let price =
             opposite.map(|row| format!(", while {}", self.movement(summary, row))).unwrap_or_default();
         let course = if self.differs(summary, largest) {
-            format!("From {old} to {new}")
+            format!("from {old} to {new}")
         } else {
-            format!("With {old} and {new}")
+            format!("with {old} and {new}")
         };
-        format!("{course}, {}{price}{}", self.movement(summary, largest), self.place(largest))
+        capitalize(&format!("{}{course}, {}{price}", self.place(largest), self.movement(summary, largest)))
     }
 
     /// The largest improvement that the test shows.
     pub(crate) fn largest_gain(&self, summary: &Summary) -> Option<String> {
         let gain =
             self.largest(summary, |row| row.finding == Finding::Better && self.differs(summary, row))?;
-        Some(self.movement(summary, gain) + &self.place(gain))
+        Some(self.place(gain) + &self.movement(summary, gain))
     }
 
     /// Prefers a change that the test shows. Errors are left out, because the title names them anyway.
@@ -94,12 +95,16 @@ impl Comparison {
         }
     }
 
-    /// Names the section of the table, if it has several.
+    /// Names the row's section of the table, by what sets it apart from the others.
     fn place(&self, row: &ComparedMetric) -> String {
-        if self.diff.rows.iter().all(|other| (&other.point, &other.variant) == (&row.point, &row.variant)) {
-            String::new()
-        } else {
-            format!(" (for {})", row_name(&row.point, &row.variant))
+        let Some(point) = self.sides.new.iter().find(|point| point.name == row.point) else {
+            return String::new();
+        };
+        let variant = (point.variant_names().count() > 1).then(|| row.variant.clone());
+        let settings = (self.sides.new.len() > 1).then(|| point.point.to_string());
+        match variant.into_iter().chain(settings).join(" with ") {
+            name if name.is_empty() => name,
+            name => format!("for {name}, "),
         }
     }
 }

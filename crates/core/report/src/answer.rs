@@ -15,6 +15,7 @@ mod trouble;
 mod view;
 mod wording;
 
+use itertools::Itertools;
 use rumormill_results::{
     Check, Metric, MetricGroup, Parameter, Row, Status, Summary, SummaryKind, Threshold, ThresholdResult,
     metric,
@@ -36,8 +37,8 @@ pub struct Answer<'a> {
     pub finding: Finding<'a>,
     /// The worst come first.
     troubles: Vec<Trouble<'a>>,
-    /// Whether the mean bandwidth of some row hides its busiest node.
-    has_hub: bool,
+    /// The largest hub of the rows that the finding is about.
+    hub: Option<Figure<'a>>,
 }
 
 /// The main statement of an answer.
@@ -120,8 +121,15 @@ impl<'a> Answer<'a> {
 
     fn with_finding(summary: &'a Summary, finding: Option<Finding<'a>>) -> Self {
         let finding = finding.unwrap_or(Finding::Description);
-        let has_hub = valid_rows(summary).iter().any(|row| summary.has_hub(row));
-        Self { summary, troubles: trouble::find(summary, &finding), finding, has_hub }
+        let rows = if let Finding::BestSetting { best, .. } = &finding {
+            vec![best.row]
+        } else {
+            valid_rows(summary)
+        };
+        let hub = Figure::ascending(rows, metric::BANDWIDTH_NODE_MAX)
+            .into_iter()
+            .rfind(|own| summary.has_hub(own.row));
+        Self { summary, troubles: trouble::find(summary, &finding), finding, hub }
     }
 
     /// Whether the title reports that something went wrong.
@@ -136,7 +144,7 @@ impl<'a> Answer<'a> {
             Finding::FailedThreshold(result, _) => Vec::from_iter(result.parsed().map(Threshold::metric)),
             Finding::Unhealthy => self.troubles.iter().map(|trouble| trouble.metric).collect(),
             Finding::Ratio(_) => vec![self.summary.ratio_metric.metric()],
-            Finding::Contrast { claims, .. } => claims.iter().map(|claim| claim[0].metric()).collect(),
+            Finding::Contrast { claims, .. } => claims.iter().flatten().map(Change::metric).dedup().collect(),
             Finding::Range(changes) => changes.iter().map(Change::metric).collect(),
             Finding::Incomplete
             | Finding::Conclusion(_)

@@ -150,13 +150,20 @@ fn a_mean_never_hides_a_hub() {
         "run --protocol all-to-all -n 30 --writers 1",
         "compare --protocol all-to-all,central -n 30",
         "compare --protocol rumormill,central --sync full,delta -n 30",
-        "run --protocol central -n 10,40 --runs 3",
+        "run --protocol central -n 30 --set node.protocol_period=1s,2s --threshold convergence<9s",
+        "run --protocol central -n 30 --threshold bandwidth<1MB/s",
     ] {
-        let text = stdout(&format!("{options} {fixed}"));
-        assert!(text.contains("busiest"), "{text}");
+        let title = title(dir.path(), &format!("{options} --on sim -d 10s"));
+        assert!(title.contains("busiest node"), "{title}");
     }
+
+    let text = stdout(&format!("run --protocol central,rumormill -n 10,40 --runs 3 {fixed}"));
+    assert_says(
+        &text,
+        &["For central", "the busiest node's bandwidth rises", "For delta", ", and bandwidth"],
+    );
     let text = stdout("diff out --across nodes=10,40");
-    assert!(text.contains("The busiest node sends"), "{text}");
+    assert!(text.contains("central, the busiest node sends"), "{text}");
     stdout("report out --plot plot.svg");
     for file in ["plot.svg", "out/report.html"] {
         assert!(
@@ -203,12 +210,12 @@ fn a_diff_words_its_title_from_its_table_and_keeps_it() {
 
     assert_says(
         &stdout("diff both --across variant=delta,full"),
-        &["WORSE", "From delta to full, bandwidth-mean rises"],
+        &["WORSE", "from delta to full, bandwidth-mean rises"],
     );
     // memberlist has no state, so it isn't ranked.
     assert_says(
         &stdout("diff both --across variant=full,memberlist"),
-        &["With full and memberlist, bandwidth-mean is"],
+        &["with full and memberlist, bandwidth-mean is"],
     );
     for line in ["diff both --across network.jitter=0ms,1us -o tie", "report tie"] {
         assert_says(&stdout(line), &["No checked metric changes significantly"]);

@@ -5,7 +5,7 @@ use std::cmp::Ordering;
 use itertools::Itertools;
 use rumormill_results::{
     Metric, Parameter, Row, Summary, metric,
-    significance::{Outcome, RowTests, TOLERANCE},
+    significance::{MIN_RUNS, Outcome, RowTests, TOLERANCE},
 };
 
 use super::{Change, Figure, Finding, event};
@@ -50,7 +50,7 @@ pub(super) fn find<'a>(summary: &'a Summary, rows: &[&'a Row], asked: &[Metric])
     let contrast = match (&summary.parameters()[..], rows) {
         ([], &[from, to]) => {
             let tests = RowTests::new(summary, &[[from, to]], 1);
-            claims(summary, rows, asked, |metric| Change::all(&tests, metric))
+            claims(summary, asked, |metric| Change::all(&tests, metric))
                 .map(|claims| Finding::Contrast { axis: None, claims })
         }
         ([axis], _) => along(summary, rows, asked, axis),
@@ -62,9 +62,13 @@ pub(super) fn find<'a>(summary: &'a Summary, rows: &[&'a Row], asked: &[Metric])
             let figures = Figure::ascending(rows.iter().copied(), metric);
             let [lowest, .., highest] = figures[..] else { return None };
             let pairs = figures.len() * (figures.len() - 1) / 2;
-            Some(vec![Change::between(summary, [lowest.row, highest.row], metric, pairs)?])
+            let change = Change::between(summary, [lowest.row, highest.row], metric, pairs)?;
+            // A run has so few crashes that the extremes of detection are mostly luck.
+            let may_be_luck = metric == metric::DETECTION && asked.is_empty() && !summary.has_crashes();
+            (change.differs() || !may_be_luck || lowest.row.samples.runs < MIN_RUNS as u64)
+                .then(|| vec![change])
         };
-        Some(Finding::Range(claims(summary, rows, asked, range)?.concat()))
+        Some(Finding::Range(claims(summary, asked, range)?.concat()))
     })
 }
 
@@ -92,30 +96,22 @@ fn along<'a>(
     }));
 
     let candidates = tests.iter().enumerate().filter_map(|(index, tests)| {
-        Some((index, claims(summary, rows, asked, |metric| Change::all(tests, metric))?))
+        Some((index, claims(summary, asked, |metric| Change::all(tests, metric))?))
     });
-    let (end, mut claims) =
-        candidates.max_by(|left, right| by_weight(&left.1.concat(), &right.1.concat()))?;
+    let (end, claims) = candidates.max_by(|left, right| by_weight(&left.1.concat(), &right.1.concat()))?;
 
-    // Noise alone must not end a trend early.
-    if axis.is_numeric() && end + 1 < ends.len() && !claims.concat().iter().any(Change::differs) {
-        return None;
-    }
-    // A figure that "stays" must also do so on the way.
-    for (index, change) in claims.iter_mut().flat_map(|claim| claim.iter_mut().enumerate()) {
-        let mut on_the_way =
-            tests[..end].iter().filter_map(|tests| tests.outcomes(change.from.metric).nth(index));
-        if change.outcome == Outcome::Equal && on_the_way.any(|(_, outcome)| outcome != Outcome::Equal) {
-            change.outcome = Outcome::Unknown;
-        }
-    }
-    Some(Finding::Contrast { axis: Some(axis.clone()), claims })
+    // A trend must not end early because of noise, nor hide a peak or a dip on the way.
+    let ends_in_noise = end + 1 < ends.len() && !claims.concat().iter().any(Change::differs);
+    let strays = claims.iter().flat_map(|claim| claim.iter().enumerate()).any(|(index, change)| {
+        change.outcome != Outcome::Unknown && !ends[..end].iter().all(|point| change.spans(point[index]))
+    });
+    let is_fair = !axis.is_numeric() || !ends_in_noise && !strays;
+    is_fair.then(|| Finding::Contrast { axis: Some(axis.clone()), claims })
 }
 
 /// Chooses one time and one measure of traffic, starting with the more important. `None` if there is neither.
 fn claims<'a>(
     summary: &Summary,
-    rows: &[&Row],
     asked: &[Metric],
     about: impl Fn(Metric) -> Option<Claim<'a>>,
 ) -> Option<Vec<Claim<'a>>> {
@@ -133,29 +129,27 @@ fn claims<'a>(
     });
     let leads = has_event || time.iter().flatten().any(Change::differs);
 
-    let mut claims = Vec::from_iter(time.into_iter().chain(traffic(summary, rows, &about)));
+    let mut claims = Vec::from_iter(time.into_iter().chain(traffic(summary, &about)));
     if !leads {
         claims.sort_by(|left, right| by_weight(right, left));
     }
     (!claims.is_empty()).then_some(claims)
 }
 
-fn traffic<'a>(
-    summary: &Summary,
-    rows: &[&Row],
-    about: impl Fn(Metric) -> Option<Claim<'a>>,
-) -> Option<Claim<'a>> {
-    if rows.iter().any(|row| summary.has_hub(row)) {
-        return about(metric::BANDWIDTH_NODE_MAX);
-    }
-
+fn traffic<'a>(summary: &Summary, about: impl Fn(Metric) -> Option<Claim<'a>>) -> Option<Claim<'a>> {
     // Cross-zone traffic is a total, so it grows with the cluster even if the mean doesn't.
-    if let Some(cross_zone) = about(metric::BANDWIDTH_CROSS_ZONE)
-        && factor(&cross_zone) >= CROSS_ZONE_FACTOR * factor(&about(metric::BANDWIDTH_CLUSTER)?)
-    {
-        return Some(cross_zone);
+    let cross_zone = about(metric::BANDWIDTH_CROSS_ZONE).filter(|own| {
+        about(metric::BANDWIDTH_CLUSTER).is_some_and(|all| factor(own) >= CROSS_ZONE_FACTOR * factor(&all))
+    });
+    let mut claim =
+        cross_zone.or_else(|| about(summary.ratio_metric.metric())).or_else(|| about(metric::BANDWIDTH))?;
+
+    for (change, busiest) in claim.iter_mut().zip(about(metric::BANDWIDTH_NODE_MAX).unwrap_or_default()) {
+        if summary.has_hub(busiest.from.row) || summary.has_hub(busiest.to.row) {
+            *change = busiest;
+        }
     }
-    about(summary.ratio_metric.metric()).or_else(|| about(metric::BANDWIDTH))
+    Some(claim)
 }
 
 /// A difference that the runs show outweighs any that they don't.

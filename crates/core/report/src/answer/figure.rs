@@ -2,7 +2,7 @@
 
 use rumormill_results::{
     Metric, Row, Summary, Value,
-    significance::{Outcome, RowTests},
+    significance::{Outcome, RowTests, TOLERANCE},
 };
 
 /// A valid value of one row.
@@ -79,6 +79,13 @@ impl<'a> Change<'a> {
     pub(super) fn factor(&self) -> f64 {
         let [from, to] = [self.from.value.number, self.to.value.number];
         if from == to { 1.0 } else { from.max(to) / from.min(to) }
+    }
+
+    /// Whether another row's value lies between the two, give or take the tolerance.
+    pub(super) fn spans(&self, row: &Row) -> bool {
+        let [from, to] = [self.from.value.number, self.to.value.number];
+        let span = from.min(to) * (1.0 - TOLERANCE)..=from.max(to) * (1.0 + TOLERANCE);
+        span.contains(&row.metrics.or_zero(self.metric()))
     }
 
     pub(super) const fn reversed(self) -> Self {

@@ -1,24 +1,28 @@
 //! Finds what went wrong in each row, which a title must not leave out.
 
-use rumormill_results::{Metric, Row, Status, Summary, Threshold, metric};
+use rumormill_results::{Metric, Row, Statistic, Status, Summary, Threshold, code, metric};
 
 use super::Finding;
 
 /// Any asynchronous protocol loses a few writes in a crash.
 const NOTABLE_LOSS_FRACTION: f64 = 0.05;
 
+/// Stands for joins that never finished, which the median hides.
+pub(super) const UNFINISHED_JOINS: Metric = metric::JOIN_PROPAGATION.at(Statistic::Max);
+
 /// What matters besides overload and [lost data](metric::DATA_LOSSES), starting with the worst.
-const OTHER_ERRORS: [Metric; 7] = [
+const OTHER_ERRORS: [Metric; 8] = [
     metric::UNDETECTED,
     metric::CONFLICTING_DECISIONS,
     metric::TWO_LEADERS,
     metric::LOST_WRITES,
     metric::FALSE_POSITIVES,
     metric::UNNOTICED_RESTARTS,
+    UNFINISHED_JOINS,
     metric::BACKLOG_GROWS,
 ];
 
-/// The rows whose worst problem is the same.
+/// A problem that is the worst of some row, with all the rows that have it.
 #[derive(Debug)]
 pub(super) struct Trouble<'a> {
     /// The metric that shows it, which is [`metric::DELIVERED`] for an overload.
@@ -44,22 +48,23 @@ pub(super) fn find<'a>(summary: &'a Summary, finding: &Finding<'_>) -> Vec<Troub
     }
 
     let mut troubles = Vec::new();
+    let mut unnamed = rows.clone();
     for metric in [metric::DELIVERED].into_iter().chain(metric::DATA_LOSSES).chain(OTHER_ERRORS) {
-        let affected: Vec<_> = rows.extract_if(.., |row| shows_trouble(row, metric)).collect();
-        let is_covered =
-            covered.contains(&metric) && affected.iter().all(|row| summary.has_failed(row, metric));
-        if !affected.is_empty() && !is_covered {
-            troubles.push(Trouble { metric, rows: affected });
+        let worst: Vec<_> = unnamed.extract_if(.., |row| shows_trouble(row, metric)).collect();
+        if !worst.iter().all(|row| covered.contains(&metric) && summary.has_failed(row, metric)) {
+            troubles.push(Trouble {
+                metric,
+                rows: rows.iter().copied().filter(|row| shows_trouble(row, metric)).collect(),
+            });
         }
     }
     troubles
 }
 
-/// Whether a row is invalid, and doesn't even show that its nodes can't keep up. In real time, that could be the
-/// machine's fault.
+/// Whether a row is invalid, and doesn't even show that a modeled link or CPU is too slow for its writes.
 pub(super) fn is_inconclusive(row: &Row) -> bool {
-    let is_overloaded = row.is_overloaded() && row.cluster().is_some_and(|cluster| !cluster.is_real_time());
-    row.status == Status::Invalid && !is_overloaded
+    let is_full = row.warnings.iter().any(|own| [code::LINK_FULL, code::CPU_FULL].contains(&own.as_str()));
+    row.status == Status::Invalid && !(is_full && row.is_overloaded())
 }
 
 fn shows_trouble(row: &Row, metric: Metric) -> bool {
@@ -67,6 +72,9 @@ fn shows_trouble(row: &Row, metric: Metric) -> bool {
         // A load test has its own criteria for a step.
         metric::DELIVERED | metric::BACKLOG_GROWS if row.step.is_some() => false,
         metric::DELIVERED => row.is_overloaded(),
+        UNFINISHED_JOINS => [metric, metric::JOIN_DISCOVERY.at(Statistic::Max)]
+            .into_iter()
+            .any(|slowest| row.metrics.get(slowest).is_some_and(|value| value.is_lower_bound)),
         metric::LOST_WRITES => {
             row.metrics.or_zero(metric) > NOTABLE_LOSS_FRACTION * row.samples.writes as f64
         }

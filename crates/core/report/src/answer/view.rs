@@ -66,7 +66,7 @@ impl Answer<'_> {
         let contrasts = contrasts.collect_vec();
         let is_mean = |change: &Change<'_>| change.metric() == metric::BANDWIDTH;
         matches!(self.finding, Finding::Contrast { .. } | Finding::Range(_))
-            && !self.has_hub
+            && self.hub.is_none()
             && contrasts.iter().any(|changes| is_mean(&changes[0]))
             && contrasts.iter().flatten().all(|change| is_mean(change) || !change.differs())
     }
@@ -75,7 +75,7 @@ impl Answer<'_> {
     pub(crate) fn leading_metrics(&self) -> Vec<Metric> {
         let mut metrics = self.named_metrics();
         metrics.extend(self.limited_metrics());
-        metrics.extend(self.has_hub.then_some(metric::BANDWIDTH_NODE_MAX));
+        metrics.extend(self.hub.map(|hub| hub.metric));
         metrics.extend(event::metric(self.summary));
         self.measured(metrics)
     }
@@ -95,7 +95,7 @@ impl Answer<'_> {
             metrics.push(metric::CATCH_UP_BYTES);
         }
         metrics.extend(MAIN_HISTOGRAMS);
-        metrics.extend(self.has_hub.then_some(metric::BANDWIDTH_NODE_MAX));
+        metrics.extend(self.hub.map(|hub| hub.metric));
         metrics.extend(self.limited_metrics());
         if summary.rows.len() > 1 {
             metrics.extend(self.troubles.iter().map(|trouble| trouble.metric));

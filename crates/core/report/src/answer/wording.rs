@@ -10,10 +10,10 @@ mod thresholds;
 
 use itertools::Itertools;
 use rumormill_results::{
-    Conditions, Parameter, Status, Summary, SummaryKind, Unit, format::time, text::list,
+    Conditions, Parameter, Status, Summary, SummaryKind, Unit, format::time, metric, text::list,
 };
 
-use self::phrases::amount;
+use self::phrases::{amount, subject};
 use super::{Answer, Change, Figure, Finding};
 use crate::format::cluster_sizes;
 
@@ -36,8 +36,9 @@ impl Answer<'_> {
         }
         sentences.extend(self.missing_snapshot());
         sentences.extend(self.idle_end());
+        sentences.extend(self.hidden_hub());
         sentences.extend(thresholds::outcome(summary, &self.finding));
-        sentences.extend(problems::troubles(summary, &self.troubles));
+        sentences.extend(self.troubles.iter().map(|trouble| problems::trouble(summary, trouble)));
         if summary.kind == SummaryKind::Runs && summary.is_conclusive() {
             sentences.extend(problems::invalid_rows(summary));
         }
@@ -62,6 +63,19 @@ impl Answer<'_> {
             Finding::Contrast { axis: Some(axis), claims } => comparison::parameter(summary, axis, claims),
             Finding::Range(changes) => comparison::range(summary, changes),
         })
+    }
+
+    /// The hub that the finding's mean bandwidth would hide.
+    fn hidden_hub(&self) -> Option<String> {
+        let named = self.named_metrics();
+        let hub =
+            self.hub.filter(|hub| named.contains(&metric::BANDWIDTH) && !named.contains(&hub.metric))?;
+        let whose = if self.summary.rows.len() > 1 {
+            format!(" of {}", subject(self.summary, hub.row))
+        } else {
+            String::new()
+        };
+        Some(format!("The busiest node{whose} sends {}", amount(&hub)))
     }
 
     /// What a trace leaves out of a ratio of traffic.
@@ -102,12 +116,11 @@ impl Answer<'_> {
 
 /// Names the runner-up unless the runs show that it sends more.
 fn best_setting(summary: &Summary, best: &Figure<'_>, next: Option<&Change<'_>>) -> String {
-    let [best, next] = [Some(best), next.filter(|next| !next.differs()).map(|next| &next.to)].map(|figure| {
-        figure.map(|figure| {
-            format!("{}, at {}", summary.row_label(figure.row, &summary.parameters()), amount(figure))
-        })
-    });
-    format!("Cheapest passing setting: {}", best.iter().chain(&next).join(". The next is "))
+    let name = |own: &Figure<'_>| {
+        format!("{}, at {}", summary.row_label(own.row, &summary.parameters()), amount(own))
+    };
+    let next = next.filter(|next| !next.differs()).map(|next| format!(". The next is {}", name(&next.to)));
+    format!("Cheapest passing setting: {}{}", name(best), next.unwrap_or_default())
 }
 
 /// A title such as "Sweep of delta on 100 nodes, by fanout (crash)". `subject` is its first words.

@@ -15,7 +15,7 @@ pub(super) fn blocks(report: &Report, answer: &Answer<'_>, row: &Row) -> Vec<Blo
             && !answer.limited_metrics().contains(&metric)
         {
             let text = row.metrics.get(metric).unwrap_or_default().show_with_stddev(metric.unit);
-            facts.push(Fact::new(metric.noun(), text + metric.unit_suffix()));
+            facts.push(Fact::new(metric.noun().trim_start_matches("the "), text + metric.unit_suffix()));
         }
     }
 

@@ -1,7 +1,7 @@
 //! A title gives the answer, but never claims more than was measured.
 
 use rumormill_report::{Detail, Layout, html};
-use rumormill_results::{Problem, Report, Run, Severity, Statistic, metric};
+use rumormill_results::{Problem, Report, Run, Severity, Statistic, Value, metric};
 
 use crate::support::{Synthetic, evaluate, render, report, run, saturated};
 
@@ -18,6 +18,14 @@ fn a_run_has_a_confident_title_only_if_nothing_went_wrong() {
     let plain = || writing("delta", 500.0);
     let answer = "At 100 nodes, delta sends an average of 500 B/s per node".to_owned();
     let lossy = plain().with(|run| run.metrics.set(metric::UNDELIVERED, 1));
+    let full_link = |growing_backlogs: u64| {
+        plain().with(|run| {
+            run.metrics.set(metric::UPLINK, 1.0);
+            run.metrics.set(metric::OFFERED, 100.0);
+            run.metrics.set(metric::DELIVERED, 85.0);
+            run.metrics.set(metric::BACKLOG_GROWS, growing_backlogs);
+        })
+    };
 
     for (run, expected) in [
         (plain(), answer.clone()),
@@ -31,6 +39,15 @@ fn a_run_has_a_confident_title_only_if_nothing_went_wrong() {
             plain().with(|run| run.metrics.set(metric::FALSE_POSITIVES, 1)),
             format!("{answer}. The cluster had 1 false positive"),
         ),
+        (
+            plain().with(|run| {
+                let slowest = Value { is_lower_bound: true, ..Value::exact(90.0) };
+                run.metrics.set(metric::JOIN_PROPAGATION.at(Statistic::Max), slowest);
+            }),
+            format!("{answer}. The cluster left some joins unfinished"),
+        ),
+        (full_link(0), "The cluster saturated a link or a CPU".to_owned()),
+        (full_link(1), "100 nodes can't keep up: they deliver 85 of 100 writes/s".to_owned()),
         (
             plain().problem(saturated()),
             "Invalid result (cpu-overload) for delta on 100 nodes (synthetic)".to_owned(),
@@ -102,7 +119,7 @@ fn a_size_sweep_gives_the_range_of_the_ratio() {
     });
     assert_eq!(
         title(&report(&runs.concat())),
-        "Full-state gossip sends from 10.0× (10 nodes) to 30.0× (20 nodes) as much as delta gossip when 2.00% of the \
+        "In this sweep, full-state gossip sends from 10.0× (10 nodes) to 30.0× (20 nodes) as much as delta gossip when 2.00% of the \
          state changes per second"
     );
 }
@@ -130,7 +147,7 @@ fn the_valid_rows_of_a_sweep_give_its_answer() {
     runs.push(writing("delta", 9_000.0).at("node.fanout=3").problem(saturated()));
     let invalid = "The result is invalid (cpu-overload) for delta with fanout 3";
 
-    let answer = "As fanout goes from 1 to 2, bandwidth rises from 500 B/s to 1.00 kB/s";
+    let answer = "From fanout 1 to 2, bandwidth rises from 500 B/s to 1.00 kB/s";
     assert_eq!(title(&report(&runs)), format!("{answer}. {invalid}"));
     let answer = "Cheapest passing setting: fanout 1, at 500 B/s. Of the 3 settings, 2 pass";
     assert_eq!(title(&evaluate(&runs, "convergence < 1s")), format!("{answer}. {invalid}"));
@@ -181,11 +198,8 @@ fn only_a_pass_is_green() {
 #[test]
 fn a_parameter_goes_to_the_value_whose_figures_are_furthest_from_its_first() {
     for (bandwidths, expected) in [
-        ([500.0, 100.0, 490.0], "As fanout goes from 1 to 2, bandwidth falls from 500 B/s to 100 B/s"),
-        (
-            [500.0, 505.0, 510.0],
-            "As fanout goes from 1 to 3, bandwidth stays within 5% (500 B/s and 510 B/s)",
-        ),
+        ([500.0, 100.0, 490.0], "From fanout 1 to 2, bandwidth falls from 500 B/s to 100 B/s"),
+        ([500.0, 505.0, 510.0], "From fanout 1 to 3, bandwidth stays within 5% (500 B/s and 510 B/s)"),
         ([500.0, 510.0, 505.0], "Bandwidth ranges from 500 B/s (fanout 1) to 510 B/s (fanout 2)"),
     ] {
         assert_eq!(title(&report(&by_fanout(&bandwidths))), expected);
@@ -193,15 +207,18 @@ fn a_parameter_goes_to_the_value_whose_figures_are_furthest_from_its_first() {
 }
 
 #[test]
-fn a_figure_that_dips_on_the_way_does_not_stay() {
+fn a_trend_never_hides_a_peak_or_a_dip() {
+    let peak = title(&report(&by_fanout(&[500.0, 700.0, 100.0])));
+    assert_eq!(peak, "Bandwidth ranges from 100 B/s (fanout 3) to 700 B/s (fanout 2)");
+
     let runs = by_fanout(&[500.0, 400.0, 500.0]).into_iter().zip(0..);
     let runs = Vec::from_iter(runs.map(|(run, index)| run.writes(&[(30, 1_000 << (index / 3))])));
-    let title = title(&report(&runs));
-    assert!(title.ends_with("and bandwidth is 500 B/s and 500 B/s"), "{title}");
+    let dip = title(&report(&runs));
+    assert!(dip.ends_with("and bandwidth ranges from 400 B/s (fanout 2) to 500 B/s (2 rows)"), "{dip}");
 }
 
 #[test]
-fn a_lesser_problem_is_not_counted_as_if_the_worst_rows_were_free_of_it() {
+fn a_lesser_problem_is_also_counted_in_the_worst_rows() {
     let runs =
         [(1, "1s", 1), (1, "2s", 1), (2, "1s", 0), (2, "2s", 0)].map(|(fanout, interval, undelivered)| {
             let point = format!("node.fanout={fanout}, node.sync_interval={interval}");
@@ -213,6 +230,6 @@ fn a_lesser_problem_is_not_counted_as_if_the_worst_rows_were_free_of_it() {
 
     let title = title(&report(&runs));
     let troubles =
-        "2 of the 4 rows failed to deliver 2 writes in all. Another 2 rows had 10 false positives in all";
+        "2 of the 4 rows failed to deliver 2 writes in all. The 4 rows had 20 false positives in all";
     assert!(title.ends_with(troubles), "{title}");
 }

@@ -2,7 +2,7 @@
 
 use itertools::Itertools;
 use rumormill_results::{
-    Parameter, RatioMetric, Statistic, Summary,
+    Metric, Parameter, RatioMetric, Statistic, Summary,
     format::percent,
     metric,
     significance::{Outcome, TOLERANCE},
@@ -10,35 +10,36 @@ use rumormill_results::{
     units,
 };
 
-use super::phrases::{action, amount, axis_noun, axis_values, circumstances, with_unit};
+use super::phrases::{action, amount, axis_values, circumstances};
 use crate::{
     answer::{Change, Claim, Figure, Ratio},
     format,
 };
 
-pub(super) fn ratio(summary: &Summary, ends: &[Ratio<'_>; 2]) -> String {
-    let parameters = summary.parameters();
-    let factors = ends.iter().map(|end| {
-        let point = parameters.iter().map(|axis| axis.phrase(&end.delta.point)).join(", ");
-        format::ratio(end.factor) + &if point.is_empty() { point } else { format!(" ({point})") }
-    });
-    let factors = match &factors.unique().collect_vec()[..] {
-        [lowest, highest] => format!("from {lowest} to {highest}"),
-        only => only.concat(),
+pub(super) fn ratio(summary: &Summary, ends @ [lowest, highest]: &[Ratio<'_>; 2]) -> String {
+    let point =
+        |end: &Ratio<'_>| summary.parameters().iter().map(|axis| axis.phrase(&end.delta.point)).join(", ");
+    let [low, high] = ends.map(|end| format::ratio(end.factor));
+    let factors = if low == high {
+        low
+    } else {
+        format!("from {low} ({}) to {high} ({})", point(lowest), point(highest))
     };
 
     // This fraction decides the ratio.
     let changed = ends.map(|end| end.delta.metrics.or_zero(metric::STATE_CHANGES));
-    let condition = match summary.ratio_metric {
-        RatioMetric::CatchUpBytes => " to catch up".to_owned(),
-        RatioMetric::Bandwidth if changed == [0.0; 2] => String::new(),
-        RatioMetric::Bandwidth => {
-            let fractions = changed.map(units::percent).iter().unique().join(" to ");
-            format!(" when {fractions} of the state changes per second")
-        }
+    let condition = match (summary.ratio_metric, changed.map(units::percent)) {
+        (RatioMetric::CatchUpBytes, _) => " to catch up".to_owned(),
+        _ if changed == [0.0; 2] => String::new(),
+        (_, [low, high]) if low == high => format!(" when {low} of the state changes per second"),
+        (_, [low, high]) => format!(" when {low} and {high} of the state changes per second, respectively"),
     };
-    let claim = format!("full-state gossip sends {factors} as much as delta gossip{condition}");
-    if summary.is_sweep() { capitalize(&claim) } else { format!("{}, {claim}", circumstances(ends[0].delta)) }
+    let setting = match summary.is_sweep() {
+        false => circumstances(lowest.delta),
+        true if lowest.delta.point == highest.delta.point => format!("With {}", point(lowest)),
+        true => "In this sweep".to_owned(),
+    };
+    format!("{setting}, full-state gossip sends {factors} as much as delta gossip{condition}")
 }
 
 /// The variant that leads in the first metric that differs is the subject of both clauses.
@@ -63,8 +64,8 @@ fn versus(change: &Change<'_>, are_known: bool) -> String {
     let [from, to] = [change.from, change.to].each_ref().map(amount);
     let values = format!("{from} for {own} and {to} for {other}");
     match change.outcome {
-        Outcome::Unknown => return format!("{} is {values}", metric.noun()),
-        Outcome::Equal => return format!("{} is within {} ({values})", metric.noun(), percent(TOLERANCE)),
+        Outcome::Unknown => return format!("{} is {values}", noun(metric)),
+        Outcome::Equal => return format!("{} is within {} ({values})", noun(metric), percent(TOLERANCE)),
         Outcome::Differs => {}
     }
 
@@ -80,7 +81,7 @@ fn versus(change: &Change<'_>, are_known: bool) -> String {
             let statistic = if metric.statistic == Some(Statistic::P50) { "median " } else { "" };
             format!("{who} {action} {sooner}{than} ({statistic}{from} vs. {to})")
         }
-        (_, None) => format!("{} is {lower} for {own} than for {other} ({from} vs. {to})", metric.noun()),
+        (_, None) => format!("{} is {lower} for {own} than for {other} ({from} vs. {to})", noun(metric)),
     }
 }
 
@@ -88,11 +89,9 @@ fn versus(change: &Change<'_>, are_known: bool) -> String {
 pub(super) fn parameter(summary: &Summary, axis: &Parameter, claims: &[Claim<'_>]) -> String {
     let first = claims[0][0];
     let [from, to] = [first.from, first.to].map(|figure| axis.label(&figure.row.point.value(&axis.key)));
-    let course = if claims.concat().iter().all(|change| change.outcome == Outcome::Unknown) {
-        format!("with {}, ", axis_values(axis, &format!("{from} and {to}")))
-    } else {
-        format!("as {} goes from {from} to {}, ", axis_noun(axis), with_unit(axis, &to))
-    };
+    let is_known = claims.concat().iter().any(|change| change.outcome != Outcome::Unknown);
+    let [first_word, link] = if is_known { ["from", "to"] } else { ["with", "and"] };
+    let course = format!("{first_word} {}, ", axis_values(axis, &format!("{from} {link} {to}")));
 
     let mut sentences = claims[0].iter().enumerate().map(|(index, change)| {
         let variant =
@@ -104,7 +103,7 @@ pub(super) fn parameter(summary: &Summary, axis: &Parameter, claims: &[Claim<'_>
 }
 
 fn movement(change: &Change<'_>) -> String {
-    let noun = change.metric().noun();
+    let noun = noun(change.metric());
     let [from, to] = [change.from, change.to].each_ref().map(amount);
     match change.outcome {
         Outcome::Differs if change.is_rise() => format!("{noun} rises from {from} to {to}"),
@@ -114,15 +113,17 @@ fn movement(change: &Change<'_>) -> String {
     }
 }
 
+fn noun(metric: Metric) -> String {
+    if metric.is_error_count() { format!("the number of {}", metric.noun()) } else { metric.noun() }
+}
+
 pub(super) fn range(summary: &Summary, changes: &[Change<'_>]) -> String {
-    let parameters = summary.parameters();
-    let end =
-        |figure: &Figure<'_>| format!("{} ({})", amount(figure), summary.row_label(figure.row, &parameters));
+    let end = |figure: &Figure<'_>| format!("{} ({})", amount(figure), rows_with(summary, figure));
     let mut clauses = changes.iter().map(|Change { from, to, .. }| {
         if amount(from) == amount(to) {
-            format!("{} is {} throughout", from.metric.noun(), amount(from))
+            format!("{} is {} throughout", noun(from.metric), amount(from))
         } else {
-            format!("{} ranges from {} to {}", from.metric.noun(), end(from), end(to))
+            format!("{} ranges from {} to {}", noun(from.metric), end(from), end(to))
         }
     });
 
@@ -132,4 +133,16 @@ pub(super) fn range(summary: &Summary, changes: &[Change<'_>]) -> String {
     } else {
         format!("{}, {claim}", circumstances(changes[0].from.row))
     }
+}
+
+/// What the rows with this figure have in common. Naming just one of them would credit its other settings.
+fn rows_with(summary: &Summary, figure: &Figure<'_>) -> String {
+    let mut tied = Figure::ascending(&summary.rows, figure.metric);
+    tied.retain(|other| amount(other) == amount(figure));
+    let mut shared = summary.parameters();
+    shared.retain(|axis| tied.iter().map(|own| own.row.point.value(&axis.key)).all_equal());
+
+    let has_name =
+        tied.iter().map(|own| &own.row.variant).all_equal() && (summary.has_variants() || !shared.is_empty());
+    if has_name { summary.row_label(figure.row, &shared) } else { format!("{} rows", tied.len()) }
 }

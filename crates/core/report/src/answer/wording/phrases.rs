@@ -109,21 +109,12 @@ pub(super) fn is_cluster_size(axis: &Parameter) -> bool {
     axis.key == key::NODES.path
 }
 
-/// Adds the unit that a column of these labels has in its heading.
-pub(super) fn with_unit(axis: &Parameter, labels: &str) -> String {
+/// `10 and 20 nodes` or `fanout 1 and 2`.
+pub(super) fn axis_values(axis: &Parameter, labels: &str) -> String {
     if is_cluster_size(axis) {
         format!("{labels} nodes")
     } else if axis.is_total_write_rate() {
-        format!("{labels} write{}/s", if labels == "1" { "" } else { "s" })
-    } else {
-        labels.to_owned()
-    }
-}
-
-/// `10 and 20 nodes` or `fanout 1 and 2`.
-pub(super) fn axis_values(axis: &Parameter, labels: &str) -> String {
-    if is_cluster_size(axis) || axis.is_total_write_rate() {
-        with_unit(axis, labels)
+        format!("{labels} writes/s")
     } else if axis.key == key::ON.path {
         labels.to_owned()
     } else {

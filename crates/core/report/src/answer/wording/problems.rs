@@ -8,22 +8,15 @@ use rumormill_results::{
     text::list,
 };
 
-use super::phrases::{MAX_NAMED_ROWS, axis_values, nodes, subject, with_unit};
-use crate::answer::trouble::{self, Trouble};
+use super::phrases::{MAX_NAMED_ROWS, nodes, subject};
+use crate::answer::trouble::{self, Trouble, UNFINISHED_JOINS};
 
-pub(super) fn troubles(summary: &Summary, troubles: &[Trouble<'_>]) -> Vec<String> {
-    troubles.iter().enumerate().map(|(index, one)| trouble(summary, one, index > 0)).collect()
-}
-
-fn trouble(summary: &Summary, &Trouble { metric, ref rows }: &Trouble<'_>, follows_worse: bool) -> String {
-    if metric == metric::DELIVERED
-        && let Some(text) = breaking_point(summary, rows)
-    {
-        return text;
-    }
-
+pub(super) fn trouble(summary: &Summary, &Trouble { metric, ref rows }: &Trouble<'_>) -> String {
+    // A full link also delivers fewer writes because more are overwritten, which alone isn't falling behind.
+    let is_behind =
+        rows.iter().all(|row| row.metrics.count(metric::BACKLOG_GROWS) > 0 || !row.status.is_valid());
     let is_whole = summary.rows.len() == 1;
-    let who = if is_whole { "The cluster".to_owned() } else { names(summary, rows, follows_worse) };
+    let who = if is_whole { "The cluster".to_owned() } else { names(summary, rows) };
     let total: f64 = rows.iter().map(|row| row.metrics.or_zero(metric)).sum();
     let writes = pluralize(total as u64, "write", "writes");
     let scope = match rows[..] {
@@ -33,24 +26,27 @@ fn trouble(summary: &Summary, &Trouble { metric, ref rows }: &Trouble<'_>, follo
     };
 
     match (metric, &rows[..]) {
-        (metric::DELIVERED, [row]) => {
-            let rates = format!(
-                "{} of {} writes/s",
-                write_rate(total),
-                write_rate(row.metrics.or_zero(metric::OFFERED))
-            );
-            if is_whole {
-                format!("{} can't keep up: they deliver {rates}", nodes(row))
-            } else {
-                format!("{who} can't keep up: it delivers {rates}")
-            }
+        (metric::DELIVERED, _) if !is_behind => format!("{who} saturated a link or a CPU"),
+        (metric::DELIVERED, _) => {
+            breaking_point(summary, rows).unwrap_or_else(|| overload(&who, rows, is_whole))
         }
-        (metric::DELIVERED, _) => format!("{who} can't keep up with the writes"),
+        (UNFINISHED_JOINS, _) => format!("{who} left some joins unfinished"),
         (metric::BACKLOG_GROWS, _) => format!("{who} built up a backlog"),
         (metric::TWO_LEADERS, _) => format!("{who} had two leaders at once"),
         (metric::UNDELIVERED, _) => format!("{who} failed to deliver {writes}{scope}"),
         (metric::LOST_WRITES, _) => format!("{who} lost {writes}{scope} when nodes went down"),
         _ => format!("{who} had {}{scope}", metric.counted(total as u64)),
+    }
+}
+
+fn overload(who: &str, rows: &[&Row], is_whole: bool) -> String {
+    let [row] = rows else { return format!("{who} can't keep up with the writes") };
+    let rates =
+        [metric::DELIVERED, metric::OFFERED].map(|own| write_rate(row.metrics.or_zero(own))).join(" of ");
+    if is_whole {
+        format!("{} can't keep up: they deliver {rates} writes/s", nodes(row))
+    } else {
+        format!("{who} can't keep up: it delivers {rates} writes/s")
     }
 }
 
@@ -64,11 +60,10 @@ fn breaking_point(summary: &Summary, overloaded: &[&Row]) -> Option<String> {
     let (from, to) = steps.exactly_one().ok()?;
 
     let [last, first] = if overloaded.contains(to) { [from, to] } else { [to, from] };
-    let [good, bad] = [last, first].map(|row| axis.label(&row.point.value(&axis.key)));
+    let [good, bad] = [axis.phrase(&last.point), axis.label(&first.point.value(&axis.key))];
     let who = if summary.has_variants() { &last.variant } else { "The cluster" };
-    (last.status.is_valid() && last.is_healthy()).then(|| {
-        format!("{who} keeps up at {}, but not at {}", axis_values(axis, &good), with_unit(axis, &bad))
-    })
+    (last.status.is_valid() && last.is_healthy())
+        .then(|| format!("{who} keeps up at {good}, but not at {bad}"))
 }
 
 /// Names the rows that the answer of a sweep leaves out, unless a trouble does.
@@ -78,19 +73,16 @@ pub(super) fn invalid_rows(summary: &Summary) -> Option<String> {
     let warnings =
         summary.warnings.iter().filter(|warning| warning.rows.iter().any(|row| names.contains(row)));
     let codes = warnings.filter(|warning| warning.invalidates).map(|warning| &warning.code).join(", ");
-    (!rows.is_empty())
-        .then(|| format!("The result is invalid ({codes}) for {}", self::names(summary, &rows, false)))
+    (!rows.is_empty()).then(|| format!("The result is invalid ({codes}) for {}", self::names(summary, &rows)))
 }
 
-fn names(summary: &Summary, rows: &[&Row], follows_worse: bool) -> String {
+fn names(summary: &Summary, rows: &[&Row]) -> String {
     let variants = rows.iter().map(|row| row.variant.clone()).unique().collect_vec();
     let all_of_variants = summary.rows.iter().filter(|row| variants.contains(&row.variant)).count();
     match rows.len() {
         _ if summary.is_load_test() => format!("In the steps that passed, {}", list(&variants)),
         count if count == summary.rows.len() && count > 2 => format!("The {count} rows"),
         count if count == all_of_variants => list(&variants),
-        // Rows with a worse problem may have this one too, so the count isn't one out of all rows.
-        count @ 2.. if summary.parameters().len() > 1 && follows_worse => format!("Another {count} rows"),
         // Each of their names is a list already.
         count @ 2.. if summary.parameters().len() > 1 => {
             format!("{count} of the {} rows", summary.rows.len())

@@ -24,20 +24,14 @@ pub(super) fn statement(summary: &Summary, figure: &Figure<'_>) -> String {
         (_, Some(action)) => format!("{name} {action} in {value}"),
         (_, None) => format!("{} is {value} for {name}", metric.noun()),
     };
-    format!("{}, {claim}{}", circumstances(row), qualifier(summary, figure).unwrap_or_default())
-}
-
-/// The figure without which the main one would mislead.
-fn qualifier(summary: &Summary, &Figure { row, metric, .. }: &Figure<'_>) -> Option<String> {
-    let own = |metric| Some(amount(&Figure::of(row, metric)?));
-    Some(match metric {
-        metric::BANDWIDTH if summary.has_hub(row) => {
-            format!(", but its busiest node sends {}", own(metric::BANDWIDTH_NODE_MAX)?)
+    let cost = match metric {
+        metric::CATCH_UP => {
+            Figure::of(row, metric::CATCH_UP_BYTES).map(|own| format!(", for {} per node", amount(&own)))
         }
-        metric::CATCH_UP => format!(", for {} per node", own(metric::CATCH_UP_BYTES)?),
-        metric::CONVERGENCE_P99 => format!(", which {}", spike_recovery(row)?),
-        _ => return None,
-    })
+        metric::CONVERGENCE_P99 => spike_recovery(row).map(|recovery| format!(", which {recovery}")),
+        _ => None,
+    };
+    format!("{}, {claim}{}", circumstances(row), cost.unwrap_or_default())
 }
 
 /// The slowest recovery from a spike of writes. Only the first run has stages.
