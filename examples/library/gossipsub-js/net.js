@@ -1,7 +1,7 @@
 // Replaces the sockets of node:net by TCP connections between nodes of rumormill. Load it before the library.
 //
 // rumormill's lines have no long connections, so this file sends the segments as datagrams. Lost segments are sent again after the times of
-// Linux, and arrive in order. A window limits the segments on their way.
+// Linux, and arrive in order. A congestion window limits the segments on their way, as in NewReno (RFC 6582).
 import { EventEmitter } from "node:events";
 import { syncBuiltinESMExports } from "node:module";
 import net from "node:net";
@@ -22,7 +22,7 @@ const END = 3;
 const RESET = 4;
 
 const FIRST_WINDOW = 10;
-const DUPLICATES_OF_LOSS = 3;
+const MIN_THRESHOLD = 2;
 const HELLO_TIMEOUT_MS = 1_000;
 const ACKNOWLEDGEMENT_DELAY_MS = 40;
 const MIN_TIMEOUT_MS = 200;
@@ -66,9 +66,10 @@ class Socket extends Duplex {
   underWay = 0;
   acknowledged = 0; // number of the first segment in this list
   window = 1;
+  threshold = Infinity; // the window at which slow start ends
+  repairedAt = 0; // the acknowledgement that ends the repair of a loss
   early = new Map();
   unacknowledged = 0; // bytes from the peer since the last acknowledgement
-  duplicates = 0;
   timeouts = 0;
 
   /** `expected` is the number of the next segment from the peer. */
@@ -86,7 +87,7 @@ class Socket extends Duplex {
 
   transmit() {
     if (this.underWay === 0 && Date.now() - this.sentAt > this.patience()) this.window = Math.min(this.window, FIRST_WINDOW);
-    while (this.underWay < Math.min(this.window, this.segments.length)) this.repeat(this.underWay++);
+    while (this.underWay < Math.min(Math.floor(this.window), this.segments.length)) this.repeat(this.underWay++);
     if (this.segments.length > 0) this.timer ??= setTimeout(() => this.expire(), this.patience());
   }
 
@@ -105,11 +106,15 @@ class Socket extends Duplex {
   /** Without an acknowledgement, TCP begins again with the first segment. */
   expire() {
     this.timer = undefined;
-    this.timeouts += 1;
-    this.underWay = 0;
+    if (this.timeouts++ === 0 && this.roundTrip !== undefined) this.halveWindow();
+    this.underWay = this.repairedAt = 0;
     this.window = 1;
     if (this.destroyed && this.timeouts > MAX_TIMEOUTS_OF_CLOSED) this.forget();
     else this.transmit();
+  }
+
+  halveWindow() {
+    this.window = this.threshold = Math.max(MIN_THRESHOLD, Math.floor(this.window / 2));
   }
 
   take(kind, number, acknowledged, data) {
@@ -156,17 +161,22 @@ class Socket extends Duplex {
         this.emit("connect");
       }
       // As in Linux, a window only widens if the sender uses more than half of it.
-      if (2 * this.underWay > this.window) this.window += count;
+      if (2 * this.underWay > this.window && this.acknowledged >= this.repairedAt) {
+        this.window += this.window < this.threshold ? count : count / this.window;
+      }
       this.segments.splice(0, count);
       this.acknowledged = acknowledged;
       this.underWay = Math.max(0, this.underWay - count);
-      this.duplicates = this.timeouts = 0;
+      this.timeouts = 0;
       clearTimeout(this.timer);
       this.timer = undefined;
+      if (acknowledged < this.repairedAt) this.repeat(0);
       this.transmit();
       if (this.destroyed && this.segments.length === 0) this.forget();
-    } else if (kind === ACKNOWLEDGEMENT && this.underWay > 0 && ++this.duplicates === DUPLICATES_OF_LOSS) {
-      this.window = Math.ceil(this.window / 2);
+    } else if (kind === ACKNOWLEDGEMENT && this.underWay > 0 && acknowledged >= this.repairedAt) {
+      // With selective acknowledgements and RACK, Linux needs only one duplicate.
+      this.halveWindow();
+      this.repairedAt = acknowledged + this.underWay;
       this.repeat(0);
     }
   }

@@ -6,10 +6,10 @@ use rumormill_report::{
     Layout,
     layout::{Block, Fact},
 };
-use rumormill_results::{Conditions, Run, Status, is_secret};
+use rumormill_results::{Conditions, Run, Status, is_secret, text::list};
 use rumormill_scenario::{KeyDifference, Protocols, differences, explicit_differences, key};
 
-use crate::{ComparedPoint, Sides, sides::row_name};
+use crate::{ComparedPoint, Sides, method, sides::row_name};
 
 /// The error returned when invalid runs prevent a comparison, with one message per run.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -36,6 +36,8 @@ pub struct SettingDifferences {
     /// Differences in the cluster, network, workload or measurement method. Any of these makes the results
     /// incomparable.
     pub experiment_settings: Vec<String>,
+    /// Those of them that a new version of rumormill has caused.
+    pub method_changes: Vec<String>,
     /// Whether the length of the measured phase is one of those.
     pub has_other_duration: bool,
     /// Keys that differ only because the two rumormill builds have different defaults.
@@ -141,9 +143,23 @@ impl SettingDifferences {
         differing.map(|line| Fact::new("differs", line)).chain(defaults)
     }
 
+    /// The title and the remedy, if only changes to rumormill itself keep the results from being compared.
+    pub(crate) fn outdated_baseline(&self) -> Option<(String, String)> {
+        let changes = &self.method_changes;
+        (!changes.is_empty() && *changes == self.experiment_settings)
+            .then(|| (format!("Not comparable: {}", list(changes)), method::RENEWAL.to_owned()))
+    }
+
+    /// Records a difference that a new version of rumormill has caused.
+    pub(crate) fn add_method_change(&mut self, line: String) {
+        self.experiment_settings.push(line.clone());
+        self.method_changes.push(line);
+    }
+
     /// Removes the lines that several rows have in common.
     pub(crate) fn deduplicate(&mut self) {
-        for lines in [&mut self.node_settings, &mut self.experiment_settings, &mut self.default_settings] {
+        let Self { node_settings, experiment_settings, method_changes, default_settings, .. } = self;
+        for lines in [node_settings, experiment_settings, method_changes, default_settings] {
             let mut seen = BTreeSet::new();
             lines.retain(|line| seen.insert(line.clone()));
         }
@@ -155,7 +171,9 @@ impl SettingDifferences {
         let has_other_protocol = all.iter().any(|difference| difference.path == "protocol");
 
         // Each sync strategy chooses a warm-up that suits its settings.
+        let changes = method::changes(Sides { old, new });
         let has_own_warm_up = has_other_protocol
+            || !changes.is_empty()
             || old.details.strategy.is_some() && all.iter().any(KeyDifference::is_node_setting);
         all.retain(|difference| {
             difference.path != "fidelity" && !(difference.path == "phases.warm_up" && has_own_warm_up)
@@ -183,6 +201,10 @@ impl SettingDifferences {
             for ((what, old), (_, new)) in conditions(old).into_iter().zip(conditions(new)) {
                 self.experiment_settings.extend(Sides { old, new }.difference(what));
             }
+        }
+
+        if !changes.is_empty() {
+            return changes.into_iter().for_each(|line| self.add_method_change(line));
         }
 
         // Only simulations have a fidelity, and it can differ between protocols because not all use QUIC.
@@ -215,7 +237,8 @@ pub(crate) fn check_verdicts(old: &[ComparedPoint], new: &[ComparedPoint]) -> Re
 fn conditions(run: &Run) -> [(&'static str, String); 5] {
     let Conditions { nodes, backend, clock, measured_seconds, .. } = &run.conditions;
     [
-        ("method_version", run.method_version.to_string()),
+        // What a later build has redefined is unknown.
+        ("method_version", run.method_version.max(Run::METHOD_VERSION).to_string()),
         ("the number of nodes", nodes.to_string()),
         ("the backend", backend.to_string()),
         ("the clock", clock.map_or("none".into(), |clock| clock.to_string())),

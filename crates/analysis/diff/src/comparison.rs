@@ -6,7 +6,7 @@ use rumormill_scenario::Protocols;
 
 use crate::{
     ComparedMetric, ComparedPoint, Conclusion, Diff, Failures, Finding, InvalidResults, ReadRecording,
-    SettingDifferences, Sides, comparable, failures::Outcomes, regression, report, thresholds,
+    SettingDifferences, Sides, comparable, failures::Outcomes, method, regression, report, thresholds,
 };
 
 /// The user's definition of a regression.
@@ -112,8 +112,13 @@ impl Comparison {
             settings.node_settings.extend(variants.difference("the variant"));
         }
 
-        let diff = regression::evaluate(&sides, criteria);
-        let both_sides = report::collect(&sides, read_recording);
+        let redefined = method::redefined(&sides);
+        let both_sides = report::collect(&sides, &redefined, read_recording);
+        for saved in sides.old.iter_mut().flat_map(|point| &mut point.saved) {
+            method::remove(&redefined, &mut saved.run);
+        }
+
+        let diff = Diff { redefined, ..regression::evaluate(&sides, criteria) };
         let mut outcomes = thresholds::evaluate(criteria, &diff, &sides, &both_sides.summary);
         outcomes.add_vanished_rows(&settings.vanished_rows);
         let Outcomes { results: thresholds, failures } = outcomes;

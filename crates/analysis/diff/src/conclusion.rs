@@ -10,7 +10,7 @@ use rumormill_results::{
 };
 use serde::Serialize;
 
-use crate::{ComparedMetric, Comparison, Failures, Finding};
+use crate::{ComparedMetric, Comparison, Failures, Finding, method::RENEWAL};
 
 /// The overall outcome of a comparison.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -101,12 +101,14 @@ impl Conclusion {
     }
 }
 
-fn not_compared(metrics: &[Metric], reason: Undecided) -> String {
+/// `reason` is `None` for metrics that were redefined.
+fn not_compared(metrics: &[Metric], reason: Option<Undecided>) -> String {
     let names = metrics.iter().map(|metric| metric.name()).unique().collect_vec();
     let [verb, pronoun] = if names.len() == 1 { ["wasn't", "it"] } else { ["weren't", "them"] };
     let cause = match reason {
-        Undecided::NotInBaseline => format!("the baseline lacks {pronoun}"),
-        Undecided::LowerBound => reason.to_string(),
+        None => format!("the baseline has an earlier definition of {pronoun}"),
+        Some(Undecided::NotInBaseline) => format!("the baseline lacks {pronoun}"),
+        Some(reason @ Undecided::LowerBound) => reason.to_string(),
     };
     format!("{} {verb} compared, because {cause}", list(&names))
 }
@@ -114,14 +116,28 @@ fn not_compared(metrics: &[Metric], reason: Undecided) -> String {
 impl Comparison {
     /// The conclusion, including what wasn't compared, and what to do if it is uncertain.
     pub(crate) fn outcome(&self, summary: &Summary) -> (String, String) {
-        let (title, hint) = self.main_outcome(summary);
+        if let Some(outcome) = self.settings.outdated_baseline() {
+            return outcome;
+        }
+
+        let (title, mut hint) = self.main_outcome(summary);
         let mut only_new = self.failures.undecided(Undecided::NotInBaseline).collect_vec();
         only_new.extend(self.diff.not_in_baseline.iter().map(|row| row.metric));
         let mut bounded = self.failures.undecided(Undecided::LowerBound).collect_vec();
         let open = self.diff.rows.iter().filter(|row| row.is_order_unknown || row.may_hide_traffic());
         bounded.extend(open.map(|row| row.metric));
 
-        let omitted = [(only_new, Undecided::NotInBaseline), (bounded, Undecided::LowerBound)];
+        let (redefined, only_new): (Vec<_>, _) =
+            only_new.into_iter().partition(|metric| self.diff.redefined.contains(metric));
+        if !redefined.is_empty() && (hint.is_empty() || self.conclusion == Conclusion::NotInBaseline) {
+            RENEWAL.clone_into(&mut hint);
+        }
+
+        let omitted = [
+            (redefined, None),
+            (only_new, Some(Undecided::NotInBaseline)),
+            (bounded, Some(Undecided::LowerBound)),
+        ];
         let omitted = omitted.into_iter().filter(|(metrics, _)| !metrics.is_empty());
         let omitted = omitted.map(|(metrics, reason)| not_compared(&metrics, reason)).join(". ");
         let title = match self.conclusion {

@@ -21,6 +21,8 @@ pub struct Diff {
     pub vanished: Vec<UnmatchedMetric>,
     /// The metrics that would be evaluated, but that the old side lacks.
     pub not_in_baseline: Vec<UnmatchedMetric>,
+    /// The metrics whose definition differs between the two method versions. The baseline counts as lacking them.
+    pub redefined: Vec<Metric>,
 }
 
 /// A metric that only one side reports.

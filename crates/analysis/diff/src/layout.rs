@@ -114,7 +114,10 @@ impl Comparison {
             for row in only_new.iter().filter(|row| (&row.point, &row.variant) == (point, variant)) {
                 let value = sides.last().and_then(|new| new.metrics.get(row.metric));
                 let new = value.map(|value| value.show(row.metric.unit)).unwrap_or_default();
-                let cells = [NO_VALUE.to_owned(), new, String::new(), Undecided::NotInBaseline.to_string()];
+                let is_redefined = self.diff.redefined.contains(&row.metric);
+                let reason =
+                    if is_redefined { "redefined".to_owned() } else { Undecided::NotInBaseline.to_string() };
+                let cells = [NO_VALUE.to_owned(), new, String::new(), reason];
                 table.row(&row.metric.name(), Some(Tone::Warning), cells);
             }
         }

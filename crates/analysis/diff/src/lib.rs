@@ -13,6 +13,7 @@ mod diff;
 mod failures;
 mod layout;
 mod load;
+mod method;
 mod regression;
 mod report;
 mod sides;

@@ -135,6 +135,9 @@ impl LoadComparison {
         layout.title = conclusion.describe(&failures, &worse);
         let remarks = [conclusion.remedy(&failures), unconfirmed(&diff), noisy_baseline(tests, &pairs)];
         layout.remark = remarks.iter().filter(|remark| !remark.is_empty()).join(" ");
+        if let Some(outcome) = settings.outdated_baseline() {
+            (layout.title, layout.remark) = outcome;
+        }
         Ok(Self { conclusion, diff, settings, failures, layout })
     }
 }
@@ -204,6 +207,14 @@ fn setting_differences(
 
         settings.experiment_settings.extend(state_difference(*pair));
 
+        // Only method 1 has this cause with a fixed state.
+        let limits_overwrites =
+            pair.map(|test| test.growing_state.is_none() && test.cause == Some(LimitCause::Superseded));
+        if limits_overwrites.old != limits_overwrites.new {
+            settings
+                .add_method_change("overwrites of a fixed state don't fail a step since method 2".to_owned());
+        }
+
         if let Some(cap) = cap(pair.new)
             && pair.new.sustained < pair.old.sustained
         {
@@ -261,7 +272,11 @@ const fn with_steps<'a>(summaries: Sides<&'a Summary>, pair: Sides<&'a LoadResul
 }
 
 fn finding(Sides { old, new }: Sides<Test<'_>>, min_effect: f64) -> Finding {
-    let (lower, higher, finding) = if fails_earlier(new.result, old.result, min_effect) {
+    // Such a test has no limit, wherever it stopped.
+    let has_plateau = |test: Test<'_>| test.result.cause == Some(LimitCause::Plateau);
+    let (lower, higher, finding) = if has_plateau(old) && has_plateau(new) {
+        return Finding::Same;
+    } else if fails_earlier(new.result, old.result, min_effect) {
         (new, old, Finding::Worse)
     } else if fails_earlier(old.result, new.result, min_effect) {
         (old, new, Finding::Better)
@@ -272,7 +287,7 @@ fn finding(Sides { old, new }: Sides<Test<'_>>, min_effect: f64) -> Finding {
     };
 
     // A test that was capped or disturbed says nothing about higher rates.
-    if cap(lower.result).is_some() || lower.result.was_disturbed() {
+    if cap(lower.result).is_some() || has_plateau(lower) || lower.result.was_disturbed() {
         Finding::NotEvaluated
     } else if have_the_same_curve(lower, higher, CURVE_TOLERANCE_FRACTION * min_effect) {
         Finding::NotSignificant

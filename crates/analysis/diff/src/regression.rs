@@ -30,6 +30,7 @@ pub(crate) fn evaluate(sides: &Sides<Vec<ComparedPoint>>, criteria: &Criteria) -
         rows: Vec::new(),
         vanished: Vec::new(),
         not_in_baseline: Vec::new(),
+        redefined: Vec::new(),
     };
 
     for old in &sides.old {

@@ -2,15 +2,20 @@
 
 use std::path::Path;
 
-use rumormill_results::{Invocation, Report, Run, Status, Summary, SummaryBuilder, SummaryKind};
+use rumormill_results::{Invocation, Metric, Report, Run, Status, Summary, SummaryBuilder, SummaryKind};
 
-use crate::{ComparedPoint, Comparison, SavedRun, Sides, sides::row_name};
+use crate::{ComparedPoint, Comparison, SavedRun, Sides, method, sides::row_name};
 
 /// Adds the histograms and the time series in a directory to its run.
 pub type ReadRecording<'a> = &'a dyn Fn(&mut Run, &Path);
 
 /// Summarizes both sides without evaluating them. Each run's histograms are merged before the next are read.
-pub(crate) fn collect(sides: &Sides<Vec<ComparedPoint>>, read_recording: ReadRecording<'_>) -> Report {
+/// The old side loses its `redefined` metrics.
+pub(crate) fn collect(
+    sides: &Sides<Vec<ComparedPoint>>,
+    redefined: &[Metric],
+    read_recording: ReadRecording<'_>,
+) -> Report {
     let mut plan = Vec::new();
     let mut runs = Vec::new();
     for (side, points) in [("old", &sides.old), ("new", &sides.new)] {
@@ -19,18 +24,21 @@ pub(crate) fn collect(sides: &Sides<Vec<ComparedPoint>>, read_recording: ReadRec
                 let name = side_name(side, point, variant);
                 for saved in point.saved.iter().filter(|saved| saved.run.labels.variant == variant) {
                     plan.push((point.point.clone(), name.clone(), saved.run.seed));
-                    runs.push((name.clone(), saved));
+                    runs.push((side, name.clone(), saved));
                 }
             }
         }
     }
 
     let mut builder = SummaryBuilder::new("diff", Invocation::default(), plan);
-    for (index, (name, SavedRun { run, directory })) in runs.into_iter().enumerate() {
+    for (index, (side, name, SavedRun { run, directory })) in runs.into_iter().enumerate() {
         let mut run = run.clone();
         run.labels.variant = name;
         if let Some(directory) = directory {
             read_recording(&mut run, directory);
+        }
+        if side == "old" {
+            method::remove(redefined, &mut run);
         }
         builder.add(index, &run);
     }

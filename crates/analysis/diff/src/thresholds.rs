@@ -170,7 +170,7 @@ fn check(
             if let Some(values) = values {
                 check = check.require_all_samples(threshold, values, criteria.thresholds_of(point, variant));
             }
-            if check.passed && old.is_none() && row.is_none() {
+            if check.passed && old.is_none() && row.is_none() && !diff.redefined.contains(&metric) {
                 check = Check::undecided(name, Undecided::NotInBaseline, metric.unit);
             }
             checks.push(check);

@@ -98,7 +98,10 @@ fn outcome(
     let has_limit = !matches!(
         cause,
         None | Some(
-            LimitCause::Coordinator { .. } | LimitCause::Invalidated { .. } | LimitCause::Capacity { .. }
+            LimitCause::Plateau
+                | LimitCause::Coordinator { .. }
+                | LimitCause::Invalidated { .. }
+                | LimitCause::Capacity { .. }
         )
     );
     LoadResult {

@@ -63,6 +63,7 @@ pub fn add_defaults(builder: &mut ScenarioBuilder) -> Result<(), Error> {
         builder.assign(key::CPU_PER_PACKET, TYPICAL_CPU_PER_PACKET)?;
     }
 
+    builder.expect_saturation();
     builder.set_shortest_warm_up(Duration::from_secs(2));
     Ok(())
 }

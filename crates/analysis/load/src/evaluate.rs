@@ -20,6 +20,11 @@ const MAX_DROPPED: f64 = 0.01;
 /// The maximum fraction of deliveries that may be superseded in a passing step.
 const MAX_SUPERSEDED: f64 = 0.05;
 
+/// Traffic has leveled off if it grows by at most this factor while the rate doubles, and at least this fraction of
+/// the deliveries is superseded. Without overwrites, it would just be mostly idle traffic.
+const MAX_PLATEAU_GROWTH: f64 = 1.05;
+const MIN_PLATEAU_SUPERSEDED: f64 = 0.95;
+
 /// Below this utilization, a resource can't be the cause of a backlog.
 const RELAXED_UTILIZATION: f64 = 0.5;
 
@@ -168,6 +173,12 @@ pub(crate) fn superseded(run: &Run, has_enough_keys: bool) -> Option<StepFailure
     let deviation = (MAX_SUPERSEDED / run.metrics.or_zero(metric::WRITES).max(1.0)).sqrt();
     let limit = MAX_SUPERSEDED + if has_enough_keys { 2.0 * deviation } else { 0.0 };
     (fraction > limit).then_some(StepFailure::Superseded { fraction, has_enough_keys })
+}
+
+/// Whether the extra writes of a step only overwrote each other, compared with one at half its rate or less.
+pub(crate) fn has_leveled_off(slower: &Run, run: &Run) -> bool {
+    let [before, now] = [slower, run].map(|run| run.metrics.or_zero(metric::BANDWIDTH));
+    now <= MAX_PLATEAU_GROWTH * before && run.metrics.or_zero(metric::SUPERSEDED) >= MIN_PLATEAU_SUPERSEDED
 }
 
 /// As in `run`, a threshold on a latency fails if samples are missing, unless another one says how many may be.

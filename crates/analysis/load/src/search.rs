@@ -113,6 +113,11 @@ impl RateSearch {
         self.first_rate = self.first_rate.min(rate);
     }
 
+    /// Tries no higher rate than this one.
+    pub(crate) const fn stop_at(&mut self, rate: f64) {
+        self.max_rate = rate;
+    }
+
     /// Keeps the search from giving up at this rate, because a lower one may well pass.
     pub(crate) fn continue_below(&mut self, rate: f64) {
         self.floor = self.floor.min(rounded(rate / MAX_RAMP_FACTOR)).max(MIN_RATE);

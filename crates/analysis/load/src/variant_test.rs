@@ -46,6 +46,8 @@ pub(crate) struct VariantTest<'a> {
     oversized_steps: Vec<(f64, String)>,
     probes: Vec<Probe>,
     has_oversized_probe: bool,
+    /// Whether the search stopped raising the rate, because the traffic had stopped growing.
+    has_plateau: bool,
     network: NetworkLosses,
     /// One reason for each failed step that a problem of the harness or the machine disturbed.
     disturbances: Vec<String>,
@@ -84,6 +86,7 @@ impl<'a> VariantTest<'a> {
             oversized_steps: Vec::new(),
             probes: Vec::new(),
             has_oversized_probe: false,
+            has_plateau: false,
             network: NetworkLosses::default(),
             disturbances: Vec::new(),
         }
@@ -203,6 +206,10 @@ impl<'a> VariantTest<'a> {
 
         let result = Run { recording: Recording::default(), ..run.clone() };
         if outcome.has_passed() {
+            if self.is_plateau(step.rate, run) {
+                self.has_plateau = true;
+                self.search.stop_at(step.rate);
+            }
             self.passed_steps.push((step.rate, result));
         } else {
             // However few the writes, a smaller state takes less to send.
@@ -215,10 +222,21 @@ impl<'a> VariantTest<'a> {
         outcome
     }
 
+    /// Whether a fixed state keeps the traffic from growing beyond this rate.
+    fn is_plateau(&self, rate: f64, run: &Run) -> bool {
+        let slower = self.passed_steps.iter().rfind(|(earlier, _)| 2.0 * earlier <= rate);
+        self.plan.growing_state.is_none()
+            && self.search.lowest_failed().is_none()
+            && slower.is_some_and(|(_, slower)| evaluate::has_leveled_off(slower, run))
+    }
+
     fn failures(&self, step: NextStep, run: &Run) -> Vec<StepFailure> {
         let mut failures =
             evaluate::failures(self.variant.case.subject().kind, step, run, &self.all_step_thresholds());
-        failures.extend(evaluate::superseded(run, self.plan.has_enough_keys(step.rate)));
+        // With a fixed state, overwrites are part of the workload.
+        if self.plan.growing_state.is_some() {
+            failures.extend(evaluate::superseded(run, self.plan.has_enough_keys(step.rate)));
+        }
         if failures.is_empty() {
             failures.extend(evaluate::missing_samples(run, &self.step_thresholds));
         }
@@ -261,7 +279,9 @@ impl<'a> VariantTest<'a> {
 
     /// What limits the rate. `None` if `--max-rate` does, or if the test is incomplete.
     pub(crate) fn cause(&self) -> Option<LimitCause> {
-        let rate = self.search.lowest_failed()?;
+        let Some(rate) = self.search.lowest_failed() else {
+            return self.has_plateau.then_some(LimitCause::Plateau);
+        };
         let Some(failed) = self.lowest_failed() else {
             let (_, reason) = self.oversized_steps.iter().rfind(|(oversized, _)| *oversized == rate)?;
             return Some(LimitCause::Capacity { rate, reason: reason.clone() });

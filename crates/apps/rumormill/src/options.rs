@@ -55,8 +55,7 @@ pub(crate) struct BackendOptions {
     pub(crate) force: bool,
     /// Simulate whole messages or individual QUIC packets [default: auto]
     ///
-    /// `auto` uses messages for writes of up to 10 kB on a clean, fast network, and otherwise QUIC packets
-    /// for up to 200 nodes.
+    /// `auto` uses QUIC packets where they change a figure, unless a run would take over five CPU-minutes.
     #[arg(long, hide_short_help = true, value_name = "auto|message|quic", help_heading = SIM_HEADING)]
     pub(crate) fidelity: Option<String>,
     /// Threads per simulation, at most one per core

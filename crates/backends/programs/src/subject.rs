@@ -79,7 +79,7 @@ fn describe(name: &str, recipe: &Recipe, subject: Subject) -> Subject {
         },
         warm_up: WarmUps {
             idle: recipe.steady_after.clone().map(|times| Arc::new(times) as _),
-            writes: None,
+            ..WarmUps::default()
         },
         ..subject
     }

@@ -12,10 +12,10 @@ use rumormill_coordinator::{
 };
 use rumormill_net::{QuicTemplate, tls::null, transport};
 use rumormill_protocol::{Error, IpVersion, MakeNode, NodeId, PoolConfig, Transport};
-use rumormill_results::{Run, Severity::Warning, problem_if};
-use rumormill_scenario::{Case, MAX_AUTO_QUIC_NODES, Mode};
+use rumormill_results::Run;
+use rumormill_scenario::{Case, Mode};
 
-use crate::{Template, Threads, address, cluster, cpu_estimate, quic_cluster};
+use crate::{Template, Threads, address, cluster, quic_cluster};
 
 /// Minimum number of nodes per thread. With fewer, synchronizing after every time window costs more
 /// than the extra thread gains.
@@ -40,10 +40,13 @@ impl Backend for Sim {
         let threads =
             if variant.command().is_some() { 1 } else { shards(case.total_nodes(), case.latency_min()) };
 
+        let cpu_seconds =
+            if case.mode() == Mode::Packets { case.quic_cpu_seconds() } else { case.message_cpu_seconds() };
+
         Ok(ResourceNeeds {
             memory_bytes: Some(memory_bytes(case, &factory.footprint(case), 1)),
             descriptors: SPARE_DESCRIPTORS,
-            cores: Some(cpu_estimate::cores(case, factory)),
+            cores: Some(cpu_seconds / case.expected_duration().as_secs_f64()),
             // An explicit thread count applies to a single run, so don't run several in parallel.
             parallel_threads: if self.shards > Some(1) { None } else { Some(self.shards.unwrap_or(threads)) },
             ..ResourceNeeds::default()
@@ -75,17 +78,7 @@ impl Backend for Sim {
         debug_assert!(case.mode().is_simulated());
         let links = factory.limits(case)?;
         let cluster = self.cluster(case, links, factory.nodes(case));
-        let mut measured = variant.drive(cluster, progress)?;
-
-        measured.verdict.extend(problem_if!(
-            case.mode() == Mode::Messages && case.needs_quic_fidelity(),
-            Warning,
-            "no-congestion-control",
-            "Message fidelity has no congestion control, so real nodes may be much slower in this \
-             scenario. Use --fidelity quic, which takes longer. It is chosen automatically for up to \
-             {MAX_AUTO_QUIC_NODES} nodes."
-        ));
-        Ok(measured)
+        variant.drive(cluster, progress)
     }
 }
 

@@ -1,9 +1,10 @@
 //! Packets on the simulated network, and their sizes.
 
+use rumormill_net::PacketOutcome;
 use rumormill_protocol::{NodeId, Time};
 
 /// The size of a group of packets that are sent together.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct FlightSize {
     pub(crate) packets: usize,
     /// The total for all packets.
@@ -50,6 +51,17 @@ pub(crate) struct SentPacket<P> {
     /// UDP payload bytes.
     pub(crate) bytes: usize,
     pub(crate) packet: P,
+}
+
+/// What happens to packets that leave together.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Departure {
+    /// When the last of the surviving packets arrives.
+    pub(crate) outcome: PacketOutcome,
+    /// Number of lost packets.
+    pub(crate) lost: usize,
+    /// How many of the `lost` packets were dropped by a full queue at the sender.
+    pub(crate) uplink_drops: usize,
 }
 
 /// A flight that lost packets.

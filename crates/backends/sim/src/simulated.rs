@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use rumormill_net::{NodeGeneration, PacketProtocol, Uplink};
+use rumormill_net::{NodeGeneration, PacketOutcome, PacketProtocol, Uplink};
 use rumormill_protocol::{Event, ExternalRuntime, NodeId, Time};
 use smart_default::SmartDefault;
 
@@ -11,7 +11,7 @@ use crate::{
     cpu::Cpu,
     elided::{ElidedCounters, ElidedPackets},
     message::CompressionSampler,
-    packet::{SentPacket, TrafficVolume, UndeliveredFlight},
+    packet::{Departure, FlightSize, SentPacket, TrafficVolume, UndeliveredFlight},
 };
 
 /// A [`NodeGeneration`] on the simulated network. Each kind of node defines its own type of packet.
@@ -144,7 +144,7 @@ impl<'a, P> Outbox<'a, P> {
         self.send_over(PacketProtocol::Udp, to, packets, bytes, flight)
     }
 
-    /// Sends a flight like [`send`](Self::send), over UDP or TCP.
+    /// Sends a flight like [`send`](Self::send), as packets of any protocol.
     ///
     /// # Errors
     /// The same as [`send`](Self::send).
@@ -159,60 +159,77 @@ impl<'a, P> Outbox<'a, P> {
     where
         P: Clone,
     {
+        match self.depart(protocol, to, FlightSize { packets, bytes }) {
+            Departure { outcome, lost: 0, .. } => {
+                self.deliver(to, outcome, FlightSize { packets, bytes }, flight);
+                Ok(())
+            }
+            Departure { lost, uplink_drops, .. } => Err(UndeliveredFlight { lost, uplink_drops, flight }),
+        }
+    }
+
+    /// Puts packets on the network, and leaves it to the caller to [`deliver`](Self::deliver) those that survive.
+    pub(crate) fn depart(
+        &mut self,
+        protocol: PacketProtocol,
+        to: NodeId,
+        FlightSize { packets, bytes }: FlightSize,
+    ) -> Departure {
+        let unsent = Departure { outcome: PacketOutcome::default(), lost: packets, uplink_drops: packets };
         if self.held.as_ref().is_some_and(|held| !held.has_capacity()) {
             self.uplink.record_unsent(packets, bytes);
-            return Err(UndeliveredFlight { lost: packets, uplink_drops: packets, flight });
+            return unsent;
         }
 
         if let Some(cpu) = &mut self.cpu {
             let Some(ready_at) = cpu.reserve(self.now, packets as u32) else {
                 self.uplink.record_unsent(packets, bytes);
-                return Err(UndeliveredFlight { lost: packets, uplink_drops: packets, flight });
+                return unsent;
             };
             self.uplink.delay_until(ready_at);
         }
 
         let drops_before = self.uplink.uplink_drops();
-        let (arrival, lost) = if packets == 1 {
+        let (outcome, lost) = if packets == 1 {
             let outcome = self.uplink.send(self.now, Some(to), protocol, bytes);
-            if let Some(arrival) = outcome.copy {
-                self.enqueue(SentPacket { to, arrival, packets: 0, bytes, packet: flight.clone() });
-            }
-            (outcome.arrival, usize::from(outcome.arrival.is_none()))
+            (outcome, usize::from(outcome.arrival.is_none()))
         } else {
-            self.uplink.send_many(self.now, Some(to), protocol, packets, bytes)
+            let (arrival, lost) = self.uplink.send_many(self.now, Some(to), protocol, packets, bytes);
+            (PacketOutcome { arrival, copy: None }, lost)
         };
-
-        match arrival {
-            Some(arrival) if lost == 0 => {
-                self.enqueue(SentPacket { to, arrival, packets, bytes, packet: flight });
-                Ok(())
-            }
-            _ => {
-                let uplink_drops = (self.uplink.uplink_drops() - drops_before) as usize;
-                Err(UndeliveredFlight { lost, uplink_drops, flight })
-            }
-        }
+        Departure { outcome, lost, uplink_drops: (self.uplink.uplink_drops() - drops_before) as usize }
     }
 
-    /// Sends a flight of TCP segments like [`send`](Self::send), even if the process is blocked.
-    ///
-    /// # Errors
-    /// The same as [`send`](Self::send).
-    pub(crate) fn send_even_if_blocked(
-        &mut self,
-        to: NodeId,
-        packets: usize,
-        bytes: usize,
-        flight: P,
-    ) -> Result<(), UndeliveredFlight<P>>
+    /// Makes a flight arrive, along with any duplicate.
+    pub(crate) fn deliver(&mut self, to: NodeId, outcome: PacketOutcome, size: FlightSize, flight: P)
     where
         P: Clone,
     {
+        let FlightSize { packets, bytes } = size;
+        if let Some(arrival) = outcome.copy {
+            self.enqueue(SentPacket { to, arrival, packets: 0, bytes, packet: flight.clone() });
+        }
+        if let Some(arrival) = outcome.arrival {
+            self.enqueue(SentPacket { to, arrival, packets, bytes, packet: flight });
+        }
+    }
+
+    /// Sends what the kernel sends by itself, even if the process is blocked.
+    pub(crate) fn as_kernel(&mut self, send: impl FnOnce(&mut Self)) {
         let held = self.held.take();
-        let sent = self.send_over(PacketProtocol::Tcp, to, packets, bytes, flight);
+        send(self);
         self.held = held;
-        sent
+    }
+
+    /// Tells `to` what elided packets would, after the latency of the path. This takes no capacity and is never lost.
+    pub(crate) fn notify(&mut self, to: NodeId, packet: P) {
+        let arrival = self.now + self.uplink.latency_to(to);
+        self.buffers.sent.push(SentPacket { to, arrival, packets: 0, bytes: 0, packet });
+    }
+
+    /// How many packets of this size fit in the uplink's queue, or `None` without a rate limit.
+    pub(crate) fn room(&mut self, to: NodeId, bytes: usize) -> Option<usize> {
+        self.uplink.room(self.now, to, bytes)
     }
 
     /// Charges an elided packet to the uplink. Returns `false` if the queue is full.

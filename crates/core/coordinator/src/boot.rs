@@ -3,7 +3,9 @@
 use std::{sync::Arc, time::Duration};
 
 use rumormill_net::StateReader;
-use rumormill_protocol::{Command, Contact, Entry, IpVersion, NodeId, Subject, Time, WarmBoot};
+use rumormill_protocol::{
+    Command, Contact, Entry, Event, IpVersion, NodeId, Observations, Subject, SubjectKind, Time, WarmBoot,
+};
 use rumormill_recorder::{BootResult, INITIAL_WRITE, is_member};
 use rumormill_results::Phase;
 use rumormill_scenario::{Boot, Case};
@@ -20,6 +22,10 @@ const MIN_POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// How many consecutive polls must find all nodes up, since a single one could catch a transient state.
 const CONSECUTIVE_CHECKS: usize = 2;
+
+/// A library without a failure detector need not know all members. Its boot ends once it has reported no new one for
+/// this many protocol periods.
+const QUIET_PERIODS: u32 = 5;
 
 /// Boots the cluster with its initial state and fills in `report`.
 ///
@@ -155,13 +161,19 @@ impl<'a> BootProgress<'a> {
         let mut streak = 0;
         let mut sampled_at = self.began_at;
         let mut has_formed = false;
+        let mut met_at = self.began_at;
 
         while streak < CONSECUTIVE_CHECKS && cluster.now() < deadline {
             ticker.check_interruption()?;
             let until = cluster.now() + ticker.pause(MIN_POLL_INTERVAL);
             ticker.advance_cluster(cluster, until)?;
             // No metric uses boot events, but they would pile up unless drained.
-            cluster.drain(record);
+            cluster.drain(&mut |event| {
+                if matches!(event.event, Event::Alive(_)) {
+                    met_at = event.at;
+                }
+                record(event);
+            });
 
             let now = cluster.sample_time();
             if now <= sampled_at {
@@ -183,6 +195,14 @@ impl<'a> BootProgress<'a> {
             // The boot traffic comes from the first successful poll. The second one only confirms it.
             if !(was_up && streak > 0) {
                 self.record_sample(&sample);
+            }
+
+            let may_lack_members = self.subject.kind == SubjectKind::Library
+                && !cluster.reports(self.subject.reports).contains(Observations::VIEWS);
+            if may_lack_members && !has_formed && now.since(met_at) > QUIET_PERIODS * self.subject.period {
+                self.report.lacks_membership = true;
+                self.report.nodes_up = nodes as u64;
+                break;
             }
         }
 

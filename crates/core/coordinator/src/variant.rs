@@ -6,7 +6,7 @@ pub mod comparison;
 use std::{slice, sync::Arc, time::Duration};
 
 use humantime::format_duration;
-use rumormill_protocol::{Error, Observations, subject::History};
+use rumormill_protocol::{Error, Observations, Subject, subject::History};
 use rumormill_results::{
     Environment, Labels, Point, Problem, Run, Severity::Warning, code, problem_if, try_duration, try_warm_up,
 };
@@ -47,7 +47,10 @@ impl Variant {
     pub fn new(case: Case, factory: Option<&NodeFactory>, backend: Arc<dyn Backend>) -> Self {
         let subject = case.subject();
         let name = subject.gossip.sync.map_or(subject.name.as_str(), |sync| sync.strategy).to_owned();
-        let warnings = short_warm_up(&case).into_iter().chain(rare_full_syncs(&case)).collect();
+        let warnings = [short_warm_up, rare_full_syncs, missing_packets]
+            .iter()
+            .filter_map(|check| check(&case))
+            .collect();
         Self {
             name,
             point: Point::default(),
@@ -219,26 +222,44 @@ fn short_warm_up(case: &Case) -> Option<Problem> {
         (Phases::MAX_AUTO_WARM_UP..needed).contains(&warm_up),
         Warning,
         code::SHORT_WARM_UP,
-        "The warm-up was {}, but write traffic takes longer to reach a steady state, so the metrics may be too \
-         low. {}",
+        "The warm-up was {}, but traffic takes longer to reach a steady state, so the metrics may be off. {}",
         format_duration(warm_up),
         try_warm_up(needed.as_secs_f64())
     )
 }
 
+fn missing_packets(case: &Case) -> Option<Problem> {
+    let cause = if case.has_default_fidelity() {
+        "Simulating packets would take a run of this command over five CPU-minutes or 4 GB, so it uses message \
+         fidelity. That"
+    } else {
+        "Message fidelity"
+    };
+    problem_if!(
+        case.mode() == Mode::Messages && case.needs_quic_fidelity(),
+        Warning,
+        "no-congestion-control",
+        "{cause} has no congestion control, so real nodes may be much slower in this scenario. Use --fidelity quic, \
+         which takes longer."
+    )
+}
+
 /// Each node starts a full sync in the measured phase with some probability, so their number is binomial.
 fn rare_full_syncs(case: &Case) -> Option<Problem> {
-    let of_log = match &case.subject().state.history {
-        Some(History::Log(log)) if case.past_write_count() > 0.0 => {
-            Some(log.exchange_interval(case.cluster.nodes))
-        }
-        _ => None,
+    let nodes = case.cluster.nodes;
+    let interval = |subject: &Subject| match &subject.state.history {
+        // Without earlier writes, such nodes have little to resend.
+        _ if subject.state.writes_are_events && case.past_write_count() == 0.0 => None,
+        Some(History::Log(log)) => Some(log.exchange_interval(nodes)),
+        _ => Some(
+            subject.gossip.full_sync_interval?
+                * subject.gossip.full_sync_scale.map_or(1, |scale| scale(nodes)),
+        ),
     };
-    let interval =
-        case.subjects().filter_map(|subject| subject.gossip.full_sync_interval).chain(of_log).max()?;
+    let interval = case.subjects().filter_map(interval).max()?;
 
     let probability = case.phases.measure.div_duration_f64(interval);
-    let expected = probability * case.cluster.nodes as f64 * case.repetition_count() as f64;
+    let expected = probability * nodes as f64 * case.repetition_count() as f64;
     problem_if!(
         1.0 - probability > expected * MAX_FULL_SYNC_DEVIATION.powi(2),
         Warning,

@@ -19,7 +19,7 @@ mod writers;
 
 use std::time::Duration;
 
-use rumormill_protocol::{Random, RandomStream, Time, derive_seed, seeded_rng};
+use rumormill_protocol::{Key, NodeId, Random, RandomStream, Time, derive_seed, seeded_rng};
 use rumormill_scenario::{Case, Trace, TraceValue, TraceWrite, WriteStage};
 
 pub(crate) use self::{
@@ -72,8 +72,6 @@ struct Replay {
     duration: Duration,
     /// The initial cluster size.
     nodes: usize,
-    /// A stranger's key names must not reach the input of a library or program. Size limits of other protocols
-    /// also assume short keys.
     hides_keys: bool,
     random: Random,
     next: Option<TraceWrite>,
@@ -89,7 +87,7 @@ impl Replay {
             origin: start + (case.phases.warm_up - trace.warm_up),
             duration: trace.warm_up + case.phases.measure,
             nodes: case.cluster.nodes,
-            hides_keys: case.subject().is_external() || case.subject().state.write_bytes_max.is_some(),
+            hides_keys: hides_trace_keys(case),
             random: seeded_rng(derive_seed(case.run.seed, RandomStream::FixedWrites, None)),
             next: writes.next(),
             rest: Box::new(writes),
@@ -113,4 +111,21 @@ impl StepGenerator for Replay {
             None => values.write(writer, key, None),
         })
     }
+}
+
+/// A stranger's key names must not reach the input of a library or program. Size limits of other protocols also assume
+/// short keys.
+fn hides_trace_keys(case: &Case) -> bool {
+    case.subject().is_external() || case.subject().state.write_bytes_max.is_some()
+}
+
+/// The values that a node of a trace starts with, under the keys that its replay uses.
+fn traced_state<'a>(
+    case: &Case,
+    trace: &'a Trace,
+    node: NodeId,
+) -> impl Iterator<Item = (Key, &'a TraceValue)> + use<'a> {
+    let hides_keys = hides_trace_keys(case);
+    let values = (0..).zip(trace.initial_state(node));
+    values.map(move |(number, (name, value))| (if hides_keys { key(number) } else { name.clone() }, value))
 }

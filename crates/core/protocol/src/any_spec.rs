@@ -42,7 +42,9 @@ pub trait AnySpec: Send + Sync {
     fn limits(&self, setup: &NodeSetup) -> Result<PoolConfig, Error>;
 
     /// See [`ProtocolSpec::footprint`].
-    fn footprint(&self, setup: &NodeSetup) -> Footprint;
+    fn footprint(&self, setup: &NodeSetup) -> Footprint {
+        (self.declaration().footprint)(setup)
+    }
 
     /// Whether the two setups produce the same node configuration.
     fn has_same_config(&self, setup: &NodeSetup, other: &NodeSetup) -> bool;
@@ -68,10 +70,10 @@ fn config<P: ProtocolSpec>(setup: &NodeSetup) -> P::Config {
 
 impl<P: ProtocolSpec> AnySpec for Typed<P> {
     fn declaration(&self) -> Declaration {
-        Declaration::new::<P::Settings>(P::NAME, |subject| Subject {
-            transport: Some(P::TRANSPORT),
-            ..subject
-        })
+        let describe = |subject| Subject { transport: Some(P::TRANSPORT), ..subject };
+        let mut declaration = Declaration::new::<P::Settings>(P::NAME, describe);
+        declaration.footprint = |setup| P::footprint(settings::<P>(setup), &setup.cluster);
+        declaration
     }
 
     fn first_node_role(&self) -> Option<&'static str> {
@@ -80,10 +82,6 @@ impl<P: ProtocolSpec> AnySpec for Typed<P> {
 
     fn limits(&self, setup: &NodeSetup) -> Result<PoolConfig, Error> {
         P::limits(settings::<P>(setup), &setup.cluster)
-    }
-
-    fn footprint(&self, setup: &NodeSetup) -> Footprint {
-        P::footprint(settings::<P>(setup), &setup.cluster)
     }
 
     fn has_same_config(&self, setup: &NodeSetup, other: &NodeSetup) -> bool {

@@ -102,7 +102,7 @@ pub struct WarmBoot {
     pub is_long_running: bool,
     /// Whether nodes should now set up whatever their first write would, as a long-running cluster has.
     pub prepares_for_writes: bool,
-    /// Earlier writes that nodes still resend, oldest first, if the subject's [`History`](crate::subject::History)
+    /// Earlier writes that nodes still resend, if the subject's [`History`](crate::subject::History)
     /// asks for them. They only add to the size of messages, so nodes must not report them. Their counters are 0.
     pub past_writes: Arc<[Entry]>,
     /// Each writer's offset into `entries`, indexed by node ID and followed by `entries.len()`.

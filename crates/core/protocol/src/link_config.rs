@@ -71,6 +71,9 @@ pub struct PoolConfig {
     /// a handshake is resent after three times as long, so `dial_timeout` should be well above that.
     #[default(Duration::from_millis(333))]
     pub initial_rtt: Duration,
+    /// With [`Transport::UdpAndTcp`](crate::Transport::UdpAndTcp), how long a dial may take, and then how long the
+    /// request and its response may. With `None`, a dial fails after 10 s, and an exchange after 30 s without progress.
+    pub tcp_timeout: Option<Duration>,
 }
 
 impl PoolConfig {

@@ -31,6 +31,11 @@ impl NodeSet {
         self.0.contains(node.index())
     }
 
+    /// The nodes in ascending order.
+    pub fn iter(&self) -> impl Iterator<Item = NodeId> {
+        self.0.ones().map(|index| NodeId(index as u32))
+    }
+
     /// Adds `node`.
     #[inline]
     pub fn insert(&mut self, node: NodeId) {

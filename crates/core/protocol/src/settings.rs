@@ -37,7 +37,7 @@ use serde::{Serialize, de::DeserializeOwned};
 pub use syntax::*;
 pub use toml::{Table, Value};
 
-use crate::{Error, Subject};
+use crate::{Error, Footprint, NodeSetup, Subject};
 
 /// The schema keyword that [`cluster_wide`] sets.
 pub const CLUSTER_WIDE: &str = "x-cluster-wide";
@@ -93,6 +93,8 @@ pub struct Declaration {
     pub round_trip: fn(Table) -> Option<Table>,
     /// Further `[node]` keys, which are passed on as text, each with its default if that is known.
     pub text_keys: BTreeMap<String, Option<String>>,
+    /// See [`ProtocolSpec::footprint`](crate::ProtocolSpec::footprint). It decides whether packets are worth simulating.
+    pub footprint: fn(&NodeSetup) -> Footprint,
     resolve: Arc<Resolve>,
 }
 
@@ -135,6 +137,7 @@ impl Declaration {
             schema: schema_of::<S>,
             round_trip: round_trip::<S>,
             text_keys: BTreeMap::new(),
+            footprint: |setup| Footprint::typical(&setup.cluster),
             resolve: Arc::new(resolve),
         }
     }

@@ -40,6 +40,8 @@ pub struct ClusterShape {
     pub nodes: usize,
     /// Number of nodes, including those that join later.
     pub total_nodes: usize,
+    /// The seed of the run, for choices that all nodes must make alike.
+    pub seed: u64,
     /// The zone of each node. Empty if the scenario has no zones.
     pub zones: Vec<u8>,
     /// The seed nodes, in ascending order.

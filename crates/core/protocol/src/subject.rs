@@ -91,10 +91,14 @@ pub struct Gossip {
     pub interval: Duration,
     /// The number of peers in each round that spreads writes, if the protocol has such rounds.
     pub fanout: Option<usize>,
+    /// Whether those peers are neighbors with lasting connections, as opposed to any members.
+    pub has_neighbors: bool,
     /// The sync strategy, if the protocol offers a choice.
     pub sync: Option<SyncStrategyInfo>,
     /// The interval of full-state transfers, if nodes add those to their sync strategy.
     pub full_sync_interval: Option<Duration>,
+    /// The factor by which that interval grows in a cluster of a given size, if it does.
+    pub full_sync_scale: Option<fn(usize) -> u32>,
     /// Whether every [`Delta`](crate::MessageCategory::Delta) message carries exactly one write, which lets
     /// results report copies per write.
     pub sends_single_writes: bool,
@@ -138,9 +142,10 @@ pub struct State {
 pub enum History {
     /// The version of each writer. Identical versions would compress unrealistically well.
     Versions,
-    /// The last value of each key, in [`WarmBoot::past_writes`](crate::WarmBoot::past_writes).
+    /// The last value of each key, in [`WarmBoot::past_writes`](crate::WarmBoot::past_writes), sorted by writer and
+    /// key. A write counts as delivered to a node that gets a later one to its key.
     LastValues,
-    /// The latest writes, in [`WarmBoot::past_writes`](crate::WarmBoot::past_writes).
+    /// The latest writes, in [`WarmBoot::past_writes`](crate::WarmBoot::past_writes), oldest first.
     Log(Arc<dyn WriteLog>),
 }
 
@@ -158,6 +163,8 @@ pub trait WriteLog: Debug + Send + Sync {
 pub struct WarmUps {
     /// Until all periodic traffic has started. No warm-up is shorter.
     pub idle: Option<Arc<dyn WarmUp>>,
+    /// Until nodes have opened the connections that they keep. This only extends a default warm-up.
+    pub connections: Option<Arc<dyn WarmUp>>,
     /// From the first write until traffic levels off. This only extends a default warm-up.
     pub writes: Option<Arc<dyn WarmUp>>,
 }
@@ -167,6 +174,9 @@ pub struct WarmUps {
 pub struct Notes {
     /// The name and version of the implementation that it models, if any.
     pub model_of: Option<&'static str>,
+    /// The last method version in which the model changed how it spreads writes, so that `diff` can refuse older
+    /// baselines.
+    pub writes_revised_in: Option<u32>,
     /// A notice, printed with every result, about what the model or the measurement omits.
     pub limitations: Option<&'static str>,
     /// A warning about settings that are valid but probably unintended.
@@ -181,6 +191,11 @@ impl Subject {
     /// Whether the nodes are a library or a program.
     pub fn is_external(&self) -> bool {
         self.kind != SubjectKind::Linked
+    }
+
+    /// Whether its history is [`History::LastValues`].
+    pub const fn keeps_last_values(&self) -> bool {
+        matches!(self.state.history, Some(History::LastValues))
     }
 
     /// Whether the nodes keep state, but can only be given it through writes.

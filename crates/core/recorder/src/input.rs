@@ -29,6 +29,8 @@ pub struct BootResult {
     pub has_joined: bool,
     /// Nodes that knew all members and had their connections at the end.
     pub nodes_up: u64,
+    /// Whether the nodes never learned of all members and need not, so that the boot has no time.
+    pub lacks_membership: bool,
     /// Time from the first command until all nodes knew each other, or until the boot timed out.
     pub seconds: f64,
     /// The mean bytes that a node sent.

@@ -197,6 +197,7 @@ impl<'a> Traffic<'a> {
         Some(Trend {
             bandwidth: per_node(&|part| part.traffic_counters.wire_bytes(case.network.ip)),
             deliveries: per_node(&|part| part.applied_writes),
+            warm_up_bandwidth: Vec::new(),
             churn_memory_seconds: changes_traffic(case).then_some(memory.as_secs_f64()),
         })
     }

@@ -61,6 +61,8 @@ pub struct Metric {
     pub(crate) basis: Basis,
     /// What the nodes must report.
     pub needs: Observations,
+    /// The last method version that changed its meaning.
+    redefined_in: u32,
     /// Each rule, and the statistics that it applies to instead of the default one.
     rules: &'static [(RegressionRule, &'static [Statistic])],
     /// Set for distributions.
@@ -319,6 +321,14 @@ impl Metric {
             listed => self.statistic.is_some_and(|own| listed.contains(&own)),
         })?;
         Some(*rule)
+    }
+
+    /// The first [method version](crate::Run::method_version) in which a value of this metric means what it does now.
+    pub fn defined_in(self, value: Value) -> u32 {
+        // In version 1, a mean left out the events that hadn't finished.
+        let is_censored_mean =
+            self.statistic == Some(Statistic::Mean) && self.unit != Unit::Rate && value.is_lower_bound;
+        self.redefined_in.max(if is_censored_mean { 2 } else { 1 })
     }
 
     /// Whether it counts something that went wrong, such as lost writes.

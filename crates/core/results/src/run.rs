@@ -41,7 +41,7 @@ pub const RESULT_SCHEMA: &str = include_str!("../result.schema.json");
 pub struct Run {
     /// The version of this format.
     pub schema_version: u32,
-    /// The version of the measurement method. Results with different versions are not comparable.
+    /// The version of the measurement method. Metrics that it redefined are not comparable with older results.
     pub method_version: u32,
     /// The seed.
     pub seed: u64,
@@ -117,8 +117,8 @@ impl Run {
     /// Incremented whenever a field is renamed, removed or changes its unit.
     pub const SCHEMA_VERSION: u32 = 7;
 
-    /// Incremented whenever a metric changes its meaning.
-    pub const METHOD_VERSION: u32 = 1;
+    /// Incremented whenever a metric changes its meaning, or a model its results.
+    pub const METHOD_VERSION: u32 = 2;
 
     /// Sets a distribution's statistics, sample count and histogram, unless it has no samples.
     pub fn set_distribution(&mut self, metric: Metric, samples: impl Into<CensoredHistogram>) {

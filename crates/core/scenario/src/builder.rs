@@ -61,6 +61,8 @@ pub struct ScenarioBuilder {
     pub(crate) has_default_size: bool,
     /// See [`set_shortest_warm_up`](Self::set_shortest_warm_up).
     pub(crate) shortest_warm_up: Option<Duration>,
+    /// See [`expect_saturation`](Self::expect_saturation).
+    pub(crate) saturates: bool,
     /// The file passed to `--values`.
     pub(crate) value_file: Option<ValueFile>,
     /// The file passed to `--trace`.

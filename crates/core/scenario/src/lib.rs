@@ -71,7 +71,6 @@ pub use case::{
     differences::{
         KeyDifference, Setting, changed_settings, differences, explicit_differences, explicit_settings,
     },
-    fidelity::MAX_AUTO_QUIC_NODES,
     mode::Mode,
     plan::{FaultPlan, planned_fault::PlannedFault, recurrence::Recurrence},
     unused_keys::{is_used, unused_keys},

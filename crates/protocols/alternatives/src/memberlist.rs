@@ -70,7 +70,7 @@ use user_message::UserMessages;
 ///
 /// # Writes
 /// With Serf, a write is a user event of up to 512 bytes. Otherwise it is a user message, which must
-/// fit in a packet. Missed writes may be recovered by a push/pull, so they arrive in any order
+/// fit in a packet, and nodes keep the latest one per key. Missed writes may be recovered by a push/pull, so they arrive in any order
 /// ([`Event::Received`]). Deletes are not supported.
 ///
 /// # Differences from the Go libraries
@@ -143,9 +143,9 @@ impl ProtocolSpec for Memberlist {
         MemberlistConfig { settings: settings.clone(), seeds }
     }
 
-    fn limits(_: &MemberlistSettings, cluster: &ClusterShape) -> Result<PoolConfig, Error> {
+    fn limits(settings: &MemberlistSettings, cluster: &ClusterShape) -> Result<PoolConfig, Error> {
         cluster.require_virtual_time(Self::NAME)?;
-        Ok(PoolConfig::default())
+        Ok(PoolConfig { tcp_timeout: Some(settings.tcp_timeout), ..PoolConfig::default() })
     }
 
     /// memberlist doesn't use QUIC, so its footprint is the same at either fidelity.
@@ -270,7 +270,9 @@ impl Protocol for Memberlist {
             (Command::WarmBoot(warm), NodeLifecycle::Idle) => {
                 self.table.load(warm.members.len(), &mut self.random);
                 self.serf.load(warm.members.len(), &warm.past_writes);
-                self.user_messages.past = Arc::clone(&warm.past_writes);
+                if !self.config.serf {
+                    self.user_messages.load(&warm.past_writes);
+                }
                 self.written = self.written.max(warm.version(self.start.me));
                 self.warm = Some(warm);
                 self.begin(now);

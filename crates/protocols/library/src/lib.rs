@@ -17,8 +17,8 @@ use node::{LibraryConfig, LibraryNode};
 pub use process::Purpose;
 use process::{Adapter, Greeting};
 use rumormill_protocol::{
-    AnySpec, Configs, Declaration, Error, Footprint, MakeNode, NodeSetup, PoolConfig, Protocol, Settings,
-    Subject, SubjectKind, make_nodes,
+    AnySpec, Configs, Declaration, Error, MakeNode, NodeSetup, PoolConfig, Protocol, Settings, Subject,
+    SubjectKind, make_nodes,
     settings::Interval,
     subject::{Gossip, Membership, State},
 };
@@ -111,10 +111,6 @@ impl AnySpec for Library {
             }
         }
         Ok(PoolConfig::default())
-    }
-
-    fn footprint(&self, setup: &NodeSetup) -> Footprint {
-        Footprint::typical(&setup.cluster)
     }
 
     fn has_same_config(&self, left: &NodeSetup, right: &NodeSetup) -> bool {

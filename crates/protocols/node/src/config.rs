@@ -62,6 +62,8 @@ pub struct Config {
     pub election: ElectionMode,
     /// Each member's zone, indexed by node ID. If set, nodes prefer neighbors in their own zone.
     pub zones: Option<Arc<[u8]>>,
+    /// Varies the overlay between the runs of a benchmark. All members must have the same value.
+    pub ring_salt: u64,
     /// The cluster's seed nodes. A node never gives up reconnecting to these, or to those it joined through.
     pub seed_nodes: Vec<NodeId>,
     /// Lets nodes in the same process share data, which saves memory and CPU time without affecting their

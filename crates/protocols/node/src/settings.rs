@@ -14,7 +14,10 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use smart_default::SmartDefault;
 
-use crate::{Compression, Config, ElectionMode, Lifeguard, Peers, SyncStrategy, sync::SyncSetting};
+use crate::{
+    Compression, Config, ElectionMode, Lifeguard, Peers, SyncStrategy,
+    sync::{RandomPeers, SyncSetting},
+};
 
 /// The `[node]` settings of rumormill's own node. Defaults follow memberlist's LAN configuration, but
 /// with long-lived neighbors instead of random peers.
@@ -241,6 +244,7 @@ impl From<&NodeSettings> for Config {
             zones: None,
             seed_nodes: Vec::new(),
             shared_cache: None,
+            ring_salt: 0,
             bundles_pages: false,
         }
     }
@@ -390,6 +394,7 @@ impl Settings for NodeSettings {
                     _ if definition.is_periodic => Some(self.fanout),
                     _ => Some(self.gossip_fanout),
                 },
+                has_neighbors: config.has_persistent_neighbors(),
                 sync: Some(SyncStrategyInfo {
                     strategy: self.sync.name(),
                     description: definition.description,
@@ -412,7 +417,12 @@ impl Settings for NodeSettings {
                 },
                 ..State::default()
             },
-            warm_up: WarmUps { idle: None, writes: Some(Arc::new(config)) },
+            warm_up: WarmUps {
+                connections: (!config.has_persistent_neighbors())
+                    .then(|| Arc::new(RandomPeers(config.clone())) as _),
+                writes: Some(Arc::new(config)),
+                ..WarmUps::default()
+            },
             notes: Notes { limitations, ..Notes::default() },
             ..Subject::default()
         }

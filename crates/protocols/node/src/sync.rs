@@ -18,7 +18,7 @@ mod rumor;
 use std::{fmt, time::Duration};
 
 use rumormill_protocol::{
-    ClusterShape,
+    ClusterShape, PoolConfig,
     settings::{Syntax, Value, choice_schema},
     subject::WarmUp,
 };
@@ -189,6 +189,34 @@ impl WarmUp for Config {
     /// Requires at least two nodes and a positive write rate.
     fn warm_up(&self, nodes: usize, writes_per_second: f64) -> Duration {
         (self.sync.definition().warm_up)(self, nodes, writes_per_second)
+    }
+}
+
+/// The configuration of a node with uniform peers, whose traffic is mostly handshakes until it has cached connections.
+#[derive(Debug)]
+pub(crate) struct RandomPeers(pub(crate) Config);
+
+impl WarmUp for RandomPeers {
+    fn warm_up(&self, nodes: usize, writes_per_second: f64) -> Duration {
+        /// A handshake costs as much as 30 messages, so the unconnected pairs must fall to exp(-5), or under 1%.
+        const TIME_CONSTANTS: f64 = 5.0;
+
+        let config = &self.0;
+        let syncs_per_second = if config.sync.definition().is_periodic {
+            config.fanout as f64 / config.sync_interval.as_secs_f64()
+        } else {
+            let interval = config.gossip_interval.as_secs_f64();
+            let hot_writes = writes_per_second * interval * rumor::rounds_per_write(config, nodes) as f64;
+            (1.0 - (-hot_writes).exp()) * config.gossip_fanout as f64 / interval
+        };
+        let contacts_per_second = syncs_per_second + config.protocol_period.as_secs_f64().recip();
+
+        // Either end can connect a pair. The traffic is also steady once the cache is full, or its entries expire.
+        let peers = nodes.saturating_sub(1).max(1) as f64;
+        let pool = PoolConfig::for_random_peers(nodes);
+        let until_full = -(1.0 - (pool.unpinned as f64 / peers).min(1.0)).ln();
+        let seconds = TIME_CONSTANTS.min(until_full) * peers / (2.0 * contacts_per_second);
+        Duration::from_secs(seconds.ceil() as u64).min(pool.idle_timeout)
     }
 }
 

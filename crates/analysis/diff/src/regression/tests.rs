@@ -60,7 +60,7 @@ fn find<'a>(diff: &'a Diff, metric: &str) -> &'a ComparedMetric {
 fn different_experiments_and_invalid_results_are_not_evaluated() {
     let old = run(1, 600.0);
     let mut new = run(2, 600.0);
-    new.method_version += 1;
+    new.method_version = Run::METHOD_VERSION + 1;
     new.conditions.nodes = 20;
     let reasons = |old, new| {
         let compared = comparison(Sides { old, new }, &Criteria::default()).expect("both are valid");

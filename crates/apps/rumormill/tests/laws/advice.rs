@@ -45,9 +45,9 @@ const ALARMS: &[(&str, &str, &str)] = &[
         "short-probe-timeout",
         "",
     ),
-    ("protocol = 'memberlist'; cluster.age = '0s'", "drift", ""),
+    ("protocol = 'memberlist'; cluster.age = '0s'; cluster.keys_per_node = 400", "drift", ""),
     (
-        "protocol = 'memberlist'; workload.writes_per_second = 0; stage = [{ duration = '1m', writes_per_second = 10 }]",
+        "protocol = 'memberlist'; workload.writes_per_second = 0; stage = [{ duration = '1m', writes_per_second = 10 }]; cluster.keys_per_node = 400",
         "drift",
         "",
     ),
@@ -57,7 +57,7 @@ const ALARMS: &[(&str, &str, &str)] = &[
         "",
     ),
     (
-        "protocol = 'memberlist'; workload.writes_per_second = 100",
+        "protocol = 'memberlist'; workload.writes_per_second = 100; cluster.keys_per_node = 400",
         "gossip-backlog",
         "workload.writes_per_second = 10",
     ),
@@ -79,7 +79,11 @@ const ALARMS: &[(&str, &str, &str)] = &[
         "late-deliveries",
         "",
     ),
-    ("node.sync = 'rumor'; workload.writes_per_second = 0; cluster.nodes = 50", "short-warm-up", ""),
+    (
+        "node.sync = 'rumor'; workload.writes_per_second = 0; cluster.nodes = 50; phases.warm_up = '5s'",
+        "short-warm-up",
+        "",
+    ),
     ("phases.cool_down = '100ms'", "not-converged", "phases.cool_down = '1m'"),
     (
         "node.sync = 'iblt'; node.sync_interval = '10ms'; network.latency = '100ms'; phases.measure = '3s'",
@@ -87,7 +91,7 @@ const ALARMS: &[(&str, &str, &str)] = &[
         "node.sync_interval = '1s'",
     ),
     (
-        "protocol = 'memberlist'; cluster.nodes = 5; workload.writes_per_second = 300",
+        "protocol = 'memberlist'; cluster.nodes = 5; workload.writes_per_second = 300; cluster.keys_per_node = 2000",
         "gossip-backlog",
         "workload.writes_per_second = 10",
     ),

@@ -15,6 +15,7 @@ mod advice;
 mod answers;
 #[path = "../common/mod.rs"]
 mod common;
+mod defaults;
 mod equivalence;
 mod generator;
 mod outcomes;

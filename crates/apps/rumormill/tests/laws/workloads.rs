@@ -3,7 +3,7 @@
 use std::{fs, path::Path, sync::LazyLock};
 
 use proptest::prelude::*;
-use rumormill_results::{Metric, Row, metric};
+use rumormill_results::{Row, metric};
 
 use crate::{
     common::Warnings,
@@ -101,7 +101,7 @@ fn the_duration_does_not_change_the_bandwidth_without_a_warning() {
         let seconds = short.seconds("phases.measure").expect("a duration");
         let long = short.with(&format!("phases.measure = '{}s'", 3.0 * seconds));
         let rows = [run(short)?.row(), run(&long)?.row()];
-        let ratio = steady_bandwidth(&rows[1]) / steady_bandwidth(&rows[0]);
+        let ratio = bandwidth(&rows[1]) / bandwidth(&rows[0]);
         if (ratio - 1.0).abs() <= 0.1 || rows.iter().any(|row| row.warns("drift")) {
             return Ok(());
         }
@@ -130,11 +130,9 @@ fn run(scenario: &Scenario) -> Result<Outcome, TestCaseError> {
 }
 
 fn bandwidth_by_seed(scenario: &Scenario) -> Result<Vec<f64>, TestCaseError> {
-    (1..=6).map(|seed| Ok(steady_bandwidth(&run(&scenario.with(&format!("seed = {seed}")))?.row()))).collect()
+    (1..=6).map(|seed| Ok(bandwidth(&run(&scenario.with(&format!("seed = {seed}")))?.row()))).collect()
 }
 
-/// Excludes handshakes. Neighbors rotate at fixed times, so their variance doesn't show across seeds.
-fn steady_bandwidth(row: &Row) -> f64 {
-    let handshakes = Metric::find("bandwidth-for-quic-handshake").expect("a known metric");
-    row.metrics.number(metric::BANDWIDTH).expect("traffic") - row.metrics.or_zero(handshakes)
+fn bandwidth(row: &Row) -> f64 {
+    row.metrics.number(metric::BANDWIDTH).expect("traffic")
 }

@@ -124,7 +124,7 @@ fn a_cassandra_result_states_the_model_limitations_once() {
 #[test]
 fn handshakes_indicate_a_short_warm_up_if_nodes_keep_all_connections() {
     let dir = tempfile::tempdir().expect("a temporary directory");
-    let variant = &measure(dir.path(), "run --preset idle --on sim --sync rumor")[0];
+    let variant = &measure(dir.path(), "run --preset idle --on sim --sync rumor --set phases.warm_up=5s")[0];
     assert!(variant.warns("short-warm-up"), "{:?}", variant.verdict);
     expect_test::expect![[r#"
         QUIC handshakes made up # of the traffic because nodes were still connecting for the first time. Try

@@ -3,11 +3,12 @@
 use std::fs;
 
 use rumormill_results::{Run, metric};
+use rumormill_scenario::Fidelity;
 
 use crate::{
     common::{Json, Warnings},
     measured::Measured,
-    support::{assert_setting_differs, command, measure, normalized_stdout, output, results},
+    support::{command, measure, normalized_stdout, output, results, run_directories},
 };
 
 const SMALL: &str = "run --on sim --preset writes --nodes 5 --duration 3s --repetitions 1";
@@ -40,37 +41,36 @@ fn the_default_agrees_with_stepped_nodes_on_difficult_networks() {
 }
 
 #[test]
-fn each_sweep_point_chooses_shows_and_saves_its_fidelity() {
+fn a_sweep_chooses_one_fidelity_and_saves_it() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let dir = dir.path();
     let sweep = format!("{SMALL} --set network.latency=1ms,40ms --quiet --out out");
     let text = normalized_stdout(&mut command(dir, &sweep), 0);
-    assert_eq!(fidelities(&results(&dir.join("out"))), ["message", "quic"]);
-    assert_eq!(fidelities(&measure(dir, "run out/scenario.toml")), ["message", "quic"]);
+    assert!(text.contains("quic fidelity"), "{text}");
+    assert_eq!(fidelities(&results(&dir.join("out"))), ["quic", "quic"]);
+    assert_eq!(fidelities(&measure(dir, "run out/scenario.toml")), ["quic", "quic"]);
 
-    let entries = fs::read_dir(dir.join("out")).expect("readable").flatten();
-    let saved: String =
-        entries.flat_map(|entry| fs::read_to_string(entry.path().join("scenario.toml"))).collect();
-    for (latency, fidelity) in [("1 ms", "message"), ("40 ms", "quic")] {
-        assert!(text.contains(&format!("{latency} {fidelity}")), "{text}");
-        assert!(saved.contains(&format!("fidelity = \"{fidelity}\"")), "{saved}");
-    }
-
-    let diff = output(dir, "diff out --across network.latency=1ms,40ms --json");
-    let diff = Json::parse(diff.stdout);
-    assert_setting_differs(&diff, "fidelity", "message", "quic");
+    let saved = fs::read_to_string(run_directories(&dir.join("out"))[0].join("scenario.toml"));
+    assert!(saved.expect("it is saved").contains("fidelity = \"quic\""));
 }
 
 #[test]
-fn a_large_cluster_falls_back_to_messages_and_warns_if_it_uses_quic() {
+fn a_large_cluster_only_warns_if_it_needs_packets_and_cannot_afford_them() {
     let dir = tempfile::tempdir().expect("a temporary directory");
-    let both = measure(
-        dir.path(),
-        "compare --on sim --protocol rumormill,memberlist --preset idle --nodes 201 --duration 2s \
-         --repetitions 1 --set network.latency=40ms",
-    );
-    assert_eq!(fidelities(&both), ["message", "message"]);
-    assert_eq!([0, 1].map(|index| both[index].warns("no-congestion-control")), [true, false]);
+    for (options, fidelity, warns) in [
+        ("--latency 40ms", "message", false),
+        ("--set network.rate=10mbit", "quic", false),
+        ("--set network.rate=10mbit --protocol memberlist", "message", false),
+        ("--latency 40ms --sync full --state-size 100kB --value-size 10kB", "message", true),
+    ] {
+        let runs =
+            measure(dir.path(), &format!("run --on sim --preset idle --nodes 201 --duration 1s {options}"));
+        assert_eq!(
+            (fidelities(&runs)[0], runs[0].warns("no-congestion-control")),
+            (fidelity, warns),
+            "{options}"
+        );
+    }
 }
 
 #[test]
@@ -89,5 +89,36 @@ fn diff_requires_the_same_fidelity_only_for_the_same_protocol() {
         let diff = output(dir.path(), "diff old new --json");
         let diff = Json::parse(diff.stdout);
         assert_eq!(diff["reasons"].items().len(), reasons, "{}", diff["reasons"]);
+    }
+}
+
+#[test]
+fn packets_are_simulated_where_they_matter_and_fit_in_the_budget() {
+    let registry = rumormill::standard_registry();
+    for (preset, settings, fidelity) in [
+        (
+            "writes",
+            "workload.name=blocks cluster.nodes=201 node.sync=delta-tree network.loss=2%",
+            Fidelity::Quic,
+        ),
+        (
+            "writes",
+            "workload.name=blocks cluster.nodes=4000 node.sync=delta-tree network.loss=2%",
+            Fidelity::Quic,
+        ),
+        ("writes", "cluster.nodes=1000 node.sync=delta-tree network.loss=5%", Fidelity::Quic),
+        ("writes", "cluster.nodes=1000 workload.write_bytes=128 topology=aws-6", Fidelity::Message),
+        ("writes", "cluster.nodes=1000 workload.write_bytes=128 network.loss=2%", Fidelity::Message),
+        ("writes", "cluster.nodes=1000 protocol=all-to-all network.loss=2%", Fidelity::Message),
+        ("partition", "cluster.nodes=1000", Fidelity::Quic),
+        ("partition", "cluster.nodes=10000", Fidelity::Message),
+    ] {
+        let mut builder = registry.builder();
+        builder.apply_preset(preset).expect("a preset");
+        for setting in settings.split(' ').chain(["on=sim"]) {
+            builder.set(setting).expect("a valid setting");
+        }
+        let case = builder.finish().expect("a valid scenario");
+        assert_eq!(case.mode().fidelity(), Some(fidelity), "{preset} {settings}");
     }
 }

@@ -62,7 +62,8 @@ fn data_loss_in_a_single_run_is_a_regression() {
 
         let last_line = failed_diff(dir, &format!("none {bug}"));
         assert!(last_line.contains(&format!("{metric} regressed")), "{last_line}");
-        normalized_stdout(&mut command(dir, &format!("diff {bug} none")), 0);
+        // CPU time depends on the machine, and lost data is checked anyway.
+        normalized_stdout(&mut command(dir, &format!("diff {bug} none --only bandwidth")), 0);
     }
 
     failed_diff(dir, "none lose --threshold undelivered>=0");

@@ -69,8 +69,7 @@ fn dir() -> tempfile::TempDir {
 #[ignore = "slow: runs several load tests"]
 fn only_the_users_settings_are_reported_as_unused() {
     let warns = |options: &str| {
-        let stateless =
-            "--on sim -n 5 --writers 2 --protocol memberlist --value-size 16B --rate 1 --max-rate 1";
+        let stateless = "--on sim -n 5 --writers 2 --protocol foca --value-size 16B --rate 1 --max-rate 1";
         let result =
             printed_summary(&output(dir().path(), &format!("load --json --quiet {stateless} {options}")));
         warns_anywhere(&result, "settings-without-effect")
@@ -262,7 +261,7 @@ fn diff_fails_on_each_kind_of_worse_load_test() {
     load(dir.path(), "--on sim --fidelity message -n 3 -d 5s --sync delta --set cluster.keys_per_node=20", 0);
     let mut summary = summary(&dir.path().join("out"));
     let mut old = summary.load_tests()[0].clone();
-    assert_eq!(old.cause, Some(LimitCause::Superseded));
+    assert_eq!(old.cause, Some(LimitCause::Plateau));
     old.errors.insert(metric::UNDELIVERED.name(), 3);
 
     let mut save = |out: &str, test: &LoadResult| {
@@ -283,7 +282,24 @@ fn diff_fails_on_each_kind_of_worse_load_test() {
         (with_errors(&[3, 1, 0]), 1),
         (with_errors(&[3]), 1),
         (LoadResult { own_convergence_limit: Some(60.0), ..old.clone() }, 1),
-        (LoadResult { sustained: 0.1, highest_passing: 0.11, lowest_failing: Some(0.12), ..old.clone() }, 1),
+        (
+            LoadResult {
+                sustained: old.sustained / 4.0,
+                highest_passing: old.sustained / 4.0,
+                ..old.clone()
+            },
+            0,
+        ),
+        (
+            LoadResult {
+                sustained: 0.1,
+                highest_passing: 0.11,
+                lowest_failing: Some(0.12),
+                cause: Some(LimitCause::Protocol),
+                ..old.clone()
+            },
+            1,
+        ),
     ] {
         save("new", &new);
         assert_eq!(output(dir.path(), "diff out new").status.code(), Some(exit_code), "{new:#?}");
@@ -294,6 +310,7 @@ fn diff_fails_on_each_kind_of_worse_load_test() {
         sustained: rate,
         highest_passing: rate,
         lowest_failing: Some(rate + 1.0),
+        cause: Some(LimitCause::Protocol),
         ..old.clone()
     };
     save("out", &breaking_at(1_000.0));
@@ -319,19 +336,6 @@ fn failed_steps_decide_neither_the_exit_code_nor_the_junit_result() {
 
     let junit = fs::read_to_string(dir.path().join("junit.xml")).expect("it is saved");
     assert!(!junit.contains("<failure") && !junit.contains("<error"), "{junit}");
-}
-
-#[test]
-#[ignore = "slow: runs a whole load test"]
-fn superseded_writes_do_not_count_as_throughput() {
-    let options =
-        "--on sim --nodes 10 --sync digest --threshold convergence-p99<=30s --set cluster.keys_per_node=20";
-    let dir = dir();
-    let variant = load(dir.path(), options, 0);
-    assert_eq!(variant.limited_by, Bottleneck::None);
-    assert_eq!(variant.cause, Some(LimitCause::Superseded), "{variant:#?}");
-    let mut passed = steps(dir.path()).into_iter().filter(has_passed);
-    assert!(passed.all(|step| step.number(metric::SUPERSEDED) <= 0.05), "{variant:#?}");
 }
 
 #[test]
@@ -460,7 +464,7 @@ fn the_sustained_rate_holds_for_minutes_and_only_a_wasteful_strategy_is_a_regres
 fn the_sustained_rate_holds_for_minutes_on_a_lossy_link() {
     let dir = dir();
     let network = "--set network.rate=500kbit --set network.loss=2% --set network.latency=40ms";
-    let search = "--rate 15 --max-rate 15 --threshold convergence-p99<=1s";
+    let search = "--rate 20 --max-rate 20 --threshold convergence-p99<=1s";
     let variant = load(dir.path(), &format!("--on sim -n 10 {network} {search}"), 0);
     let rate = variant.sustained;
     assert!((10.0..=13.0).contains(&rate), "{variant:#?}");

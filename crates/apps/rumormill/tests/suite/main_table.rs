@@ -63,7 +63,10 @@ fn repetitions_have_a_narrow_table_without_empty_rows() {
 #[test]
 fn costly_handshakes_are_a_caveat_with_their_measured_share() {
     let dir = tempfile::tempdir().expect("a temporary directory");
-    let (text, variant) = run(dir.path(), "--preset crash --nodes 50 --sync rumor --set fault.nodes=20");
+    let (text, variant) = run(
+        dir.path(),
+        "--preset crash --nodes 50 --sync rumor --set fault.nodes=20 --set phases.warm_up=5s",
+    );
     assert_eq!(variant.codes(), [""; 0]);
 
     let share =
@@ -106,10 +109,10 @@ fn a_lower_bound_is_never_shown_as_an_event_that_happened() {
         fault = [{ at = "5s", kind = "partition", nodes = 1, for = "11s" }]
     "#;
     let text = simulate(dir.path(), partition, "");
-    assert!(text.contains("recovery > 400 s"), "{text}");
+    assert!(text.contains("back to normal > 400 s"), "{text}");
     assert!(text.contains("✗ 3 false positives"), "{text}");
     let text = simulate(dir.path(), partition, "--set node.rejoin_interval=30s");
-    assert!(text.contains("recovery "), "{text}");
+    assert!(text.contains("back to normal "), "{text}");
     assert!(!text.contains("recovery >"), "{text}");
 
     // Two of five nodes cannot decide anything.

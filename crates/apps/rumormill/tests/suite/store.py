@@ -24,11 +24,16 @@ class Node(rumormill.Node):
         until = time.process_time() + 0.005
         while BUG == "heavy" and time.process_time() < until:
             pass
-        self.request(self.random.choice(self.peers), pickle.dumps((True, self.state)), "full-state")
+        # Pickle ignores what follows its data.
+        history = bytes(round(100 * self.now) if BUG == "hoards" else 0)
+        if self.peers:
+            self.request(self.random.choice(self.peers), pickle.dumps((True, self.state)) + history, "full-state")
         self.wake_after(float(rumormill.settings.get("interval", 1)))
 
     def receive(self, sender, data):
         is_request, state = pickle.loads(data)
+        if sender not in self.peers:
+            self.peers.append(sender)
         if is_request:
             self.answer(pickle.dumps((False, self.state)), "full-state")
         for (writer, key), (count, at, value) in state.items():

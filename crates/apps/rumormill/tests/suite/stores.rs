@@ -2,12 +2,12 @@
 
 use std::{path::Path, process::Command};
 
-use rumormill_results::{Run, VerdictStatus, metric};
+use rumormill_results::{LimitCause, Run, VerdictStatus, metric};
 
 use crate::{
     common::Warnings,
     measured::Measured,
-    support::{error_message, normalized_stdout, output, raw_command, result},
+    support::{error_message, normalized_stdout, output, raw_command, result, summary},
 };
 
 fn with_store(dir: &Path, bug: &str, arguments: &str) -> Command {
@@ -100,6 +100,52 @@ fn losing_keys_in_a_restart_fails_and_its_fix_passes() {
         normalized_stdout(&mut raw_command(dir.path(), "diff no-history none --min-effect 1000%"), 0);
         normalized_stdout(&mut raw_command(dir.path(), &format!("diff none no-history {only}")), 1);
     }
+}
+
+#[test]
+#[ignore = "requires Python; run by .ci/run"]
+fn a_store_without_membership_can_join_and_catch_up() {
+    let joined = measure("none", "--preset join");
+    assert!(joined.verdict.status.is_valid() && !joined.metrics.has(metric::BOOT), "{:?}", joined.verdict);
+
+    // A new node sends its first request within a second, and the answer has all 40 keys of 128 B.
+    let restart = "--set fault=[{at='5s',kind='restart',nodes=[3],for='2s'}]";
+    for options in ["--preset restart", restart, &format!("{restart} --rate 0")] {
+        let run = measure("none", options);
+        assert!(run.verdict.status.is_valid(), "{options}: {:?}", run.verdict);
+        assert!((0.002..3.0).contains(&run.number(metric::CATCH_UP)), "{options}");
+        assert!(run.number(metric::CATCH_UP_BYTES) > 40.0 * 128.0, "{options}");
+    }
+    assert!(measure("no-history", &format!("{restart} --rate 0")).value(metric::CATCH_UP).is_lower_bound);
+}
+
+#[test]
+#[ignore = "requires Python; run by .ci/run"]
+fn a_growing_history_warns_however_long_the_warm_up_is() {
+    for warm_up in ["5s", "50s", "250s", "2500s"] {
+        for (bug, drifts) in [("hoards", true), ("none", false)] {
+            let dir = tempfile::tempdir().expect("a temporary directory");
+            let line =
+                format!("run -n 3 --rate 2 -d 20s --runs 1 --set phases.warm_up={warm_up} --quiet --out out");
+            normalized_stdout(&mut with_store(dir.path(), bug, &line), 0);
+            assert_eq!(summary(&dir.path().join("out")).warns("drift"), drifts, "{bug} after {warm_up}");
+        }
+    }
+}
+
+/// A library's state stops growing at 4,096 keys.
+#[test]
+#[ignore = "requires Python; run by .ci/run"]
+fn superseded_writes_do_not_count_as_throughput_of_a_growing_state() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let line = "load -n 3 --value-size 8B --rate 100 -d 10s --set node.interval=4 --set network.rate=1gbit \
+        --threshold convergence-p99<=30s --quiet --out out";
+    normalized_stdout(&mut with_store(dir.path(), "none", line), 0);
+
+    let summary = summary(&dir.path().join("out"));
+    let test = &summary.load_tests()[0];
+    assert_eq!(test.cause, Some(LimitCause::Superseded), "{test:#?}");
+    assert!(summary.reported_step(test).expect("a step").number(metric::SUPERSEDED) <= 0.05, "{test:#?}");
 }
 
 #[test]

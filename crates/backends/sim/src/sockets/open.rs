@@ -7,7 +7,7 @@ use crate::{connection_id::ConnectionId, tcp};
 
 /// Identifies a one-way connection to a peer. Each new connection replaces the previous one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Connection {
+pub(crate) struct Connection {
     /// Number of earlier connections that the sender has closed.
     closed: u32,
     /// The generation of the receiver.
@@ -28,12 +28,17 @@ impl SocketNode {
         self.open.get(&to).map(|open| open.connection).unwrap_or_default()
     }
 
-    /// Whether `content` belongs to the current connection to `to`, or `None` if it isn't tied to a
-    /// persistent connection.
+    /// Whether `content` belongs to a connection that this node has dialed and not closed, or `None` if it answers a
+    /// peer's.
     pub(super) fn is_current(&self, to: NodeId, content: &FlightContent) -> Option<bool> {
         match content {
             FlightContent::Message(connection, _) => Some(*connection == self.connection(to)),
-            FlightContent::Syn(connection_id) => Some(self.open.get(&to)?.dial == Some(*connection_id)),
+            FlightContent::Syn(connection_id) if self.stays_connected => {
+                Some(self.open.get(&to)?.dial == Some(*connection_id))
+            }
+            FlightContent::Syn(connection_id) | FlightContent::Request(connection_id, _) => {
+                Some(self.dialed.contains_key(connection_id))
+            }
             _ => None,
         }
     }
@@ -43,7 +48,7 @@ impl SocketNode {
         self.traffic_counters.dials += 1;
         let connection_id = ConnectionId::new(self.generation.node, self.generation.number, self.dials);
         self.open.entry(peer).or_default().dial = Some(connection_id);
-        self.push_segments(now, peer, FlightContent::Syn(connection_id), 1, tcp::SYN_OPTIONS_BYTES);
+        self.push_message(now, peer, FlightContent::Syn(connection_id), None);
     }
 
     /// Completes a dial. `generation` is the peer's, or `None` if it refused the connection.
@@ -75,5 +80,6 @@ impl SocketNode {
         let open = self.open.entry(peer).or_default();
         open.connection.closed += 1;
         open.dial = None;
+        self.windows.remove(&peer);
     }
 }

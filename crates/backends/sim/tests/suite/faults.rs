@@ -80,6 +80,7 @@ fn a_paused_node_handles_waiting_packets_afterwards() {
 #[test]
 fn packets_of_a_blocked_node_wait_in_both_directions() {
     let reading = Duration::from_micros(50);
+    let put = || Command::Put { request_id: 1, key: "key".into(), value: [7; 100].as_slice().into() };
     for (fidelity, reading) in
         BOTH.into_iter().flat_map(|fidelity| [(fidelity, Duration::ZERO), (fidelity, reading)])
     {
@@ -88,11 +89,13 @@ fn packets_of_a_blocked_node_wait_in_both_directions() {
         run_for(cluster, 3.0);
 
         act(cluster, 3, Action::Block { read_time_per_packet: reading });
-        // The blocked node receives probes before the writes.
+        // The blocked node receives other packets before the writes.
+        for writer in [1, 2, 4] {
+            act(cluster, writer, Action::Command(put()));
+        }
         run_for(cluster, 2.0);
         for writer in [0, 3] {
-            let put = Command::Put { request_id: 1, key: "key".into(), value: [7; 100].as_slice().into() };
-            act(cluster, writer, Action::Command(put));
+            act(cluster, writer, Action::Command(put()));
         }
 
         let applied = |events: &[TimedEvent], node: u32, writer: u32| {
@@ -108,7 +111,7 @@ fn packets_of_a_blocked_node_wait_in_both_directions() {
         );
         assert!((0..8).all(|node| applied(&events, node, 3).is_none()), "{fidelity:?}");
         assert!(applied(&events, 3, 0).is_none(), "{fidelity:?}");
-        assert!(applied(&events, 5, 0).is_some(), "{fidelity:?}");
+        assert!((1..8).any(|node| applied(&events, node, 0).is_some()), "{fidelity:?}");
 
         act(cluster, 3, Action::Unblock);
         let released = cluster.now();

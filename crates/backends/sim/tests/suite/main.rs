@@ -17,6 +17,7 @@ mod memory;
 mod simulated;
 mod sockets;
 mod support;
+mod tcp;
 mod throughput;
 mod utilization;
 mod warm_up;

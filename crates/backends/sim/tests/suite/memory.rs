@@ -72,8 +72,9 @@ fn the_estimate_covers_faults_of_many_nodes() {
         (1_500, "kind = 'crash', nodes = '50%'", 226.0),
         (800, "kind = 'join_storm', nodes = 400", 822.0),
     ] {
-        let toml =
-            format!("cluster.nodes = {nodes}\nphases.measure = '40s'\nfault = [{{ at = '1s', {fault} }}]");
+        let toml = format!(
+            "fidelity = 'message'\ncluster.nodes = {nodes}\nphases.measure = '40s'\nfault = [{{ at = '1s', {fault} }}]"
+        );
         let ratio = ratio("writes", &toml, measured);
         assert!((0.6..1.7).contains(&ratio), "{nodes} nodes, {fault}: {ratio}");
     }

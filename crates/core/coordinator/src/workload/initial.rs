@@ -10,7 +10,7 @@ use rumormill_protocol::{
 use rumormill_scenario::{Case, TraceValue};
 
 use super::{
-    key,
+    key, traced_state,
     values::{ValueSource, first_number, random_value},
 };
 
@@ -32,9 +32,7 @@ pub(crate) fn entries(case: &Case, writer: NodeId) -> Vec<Entry> {
     }
     let source = ValueSource::new(case);
     if let Some(trace) = case.traced_workload() {
-        for (number, (name, value)) in (0..).zip(trace.initial_state(writer)) {
-            // Like the replay, hide the trace's keys from other people's code.
-            let name = if case.subject().is_external_store() { key(number) } else { name.clone() };
+        for (name, value) in traced_state(case, trace, writer) {
             pairs.push(match value {
                 TraceValue::Recorded(value) => (name, value.clone()),
                 TraceValue::Generated { bytes } => (name, source.value(first, &mut random, *bytes)),

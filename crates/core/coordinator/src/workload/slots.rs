@@ -27,28 +27,51 @@ pub(super) fn slots(
     workload: &WorkloadSettings,
 ) -> impl Iterator<Item = Slot> + use<> {
     let &WorkloadSettings { writes_per_second: mut rate_before, burst_interval, round_robin, .. } = workload;
+    let mut due_before = 0.0;
     stages.into_iter().flat_map(move |stage| {
+        let first_rate = if stage.ramp { rate_before } else { stage.writes_per_second };
+        let timed = TimedStage { stage, start, first_rate, due_before };
+        start += timed.stage.duration;
+        rate_before = timed.stage.writes_per_second;
+        due_before = timed.due_until(1.0);
+
         let slots: Box<dyn Iterator<Item = Slot>> = if round_robin && burst_interval.is_zero() {
-            Box::new(single_write_slots(&stage, start, rate_before))
+            Box::new(single_write_slots(&timed))
         } else {
-            Box::new(stage_slots(&stage, start, rate_before, burst_interval))
+            Box::new(stage_slots(timed, burst_interval))
         };
-        start += stage.duration;
-        rate_before = stage.writes_per_second;
         slots
     })
 }
 
-/// Divides a stage into one slot per write, whose length follows the rate at that time.
-fn single_write_slots(
-    stage: &WriteStage,
+/// A stage with what precedes it.
+struct TimedStage {
+    stage: WriteStage,
     start: Time,
-    rate_before: f64,
-) -> impl Iterator<Item = Slot> + use<> {
-    let &WriteStage { duration, writes_per_second: last_rate, ramp } = stage;
-    let first_rate = if ramp { rate_before } else { last_rate };
+    first_rate: f64,
+    /// The writes of the earlier stages, before rounding.
+    due_before: f64,
+}
+
+impl TimedStage {
+    /// The writes of all stages up to this fraction of this one, before rounding.
+    fn due_until(&self, fraction: f64) -> f64 {
+        let mean_rate = self.first_rate + (self.stage.writes_per_second - self.first_rate) * fraction / 2.0;
+        self.due_before + mean_rate * fraction * self.stage.duration.as_secs_f64()
+    }
+
+    /// The stage's own writes up to this fraction. Only the total is rounded, so that rounding errors don't add up.
+    fn writes_until(&self, fraction: f64) -> u64 {
+        (self.due_until(fraction).round() - self.due_before.round()) as u64
+    }
+}
+
+/// Divides a stage into one slot per write, whose length follows the rate at that time.
+fn single_write_slots(timed: &TimedStage) -> impl Iterator<Item = Slot> + use<> {
+    let &TimedStage { start, first_rate, .. } = timed;
+    let WriteStage { duration, writes_per_second: last_rate, .. } = timed.stage;
     let mean_rate = f64::midpoint(first_rate, last_rate);
-    let writes = (mean_rate * duration.as_secs_f64()).round() as u64;
+    let writes = timed.writes_until(1.0);
 
     // On a linear ramp, the square of the rate grows linearly with the number of writes.
     let start_ns = move |write: u64| {
@@ -65,22 +88,18 @@ fn single_write_slots(
     })
 }
 
-/// Divides a stage into equal slots. Their writes add up to the mean rate times the duration, rounded.
-fn stage_slots(
-    stage: &WriteStage,
-    start: Time,
-    rate_before: f64,
-    burst_interval: Duration,
-) -> impl Iterator<Item = Slot> + use<> {
-    let &WriteStage { duration, writes_per_second, ramp } = stage;
+/// Divides a stage into equal slots.
+fn stage_slots(timed: TimedStage, burst_interval: Duration) -> impl Iterator<Item = Slot> + use<> {
+    let TimedStage { start, first_rate, .. } = timed;
+    let WriteStage { duration, writes_per_second, ramp } = timed.stage;
     let seconds = duration.as_secs_f64();
-    let writes = (writes_per_second * seconds).round() as u64;
+    let writes = timed.writes_until(1.0);
 
     let has_bursts = !burst_interval.is_zero();
     let slots_max =
         if has_bursts { duration.div_duration_f64(burst_interval).round().max(1.0) } else { seconds.ceil() };
     // A downward ramp has more writes than its final rate suggests.
-    let writes_max = if ramp { (rate_before.max(writes_per_second) * seconds).ceil() as u64 } else { writes };
+    let writes_max = if ramp { (first_rate.max(writes_per_second) * seconds).ceil() as u64 } else { writes };
     let slots = if ramp && !has_bursts { slots_max as u64 } else { writes_max.min(slots_max as u64) };
 
     let interval_ns = (duration.as_nanos() as u64).checked_div(slots).unwrap_or(0);
@@ -90,14 +109,8 @@ fn stage_slots(
         interval_ns
     };
 
-    // Round the cumulative count rather than each slot's, so that rounding errors don't add up.
     let writes_before = move |slot: u64| {
-        if !ramp {
-            return writes * slot / slots;
-        }
-        let fraction = slot as f64 / slots as f64;
-        let mean_rate = rate_before + (writes_per_second - rate_before) * fraction / 2.0;
-        (mean_rate * fraction * seconds).round() as u64
+        if ramp { timed.writes_until(slot as f64 / slots as f64) } else { writes * slot / slots }
     };
 
     (0..slots).map(move |slot| Slot {

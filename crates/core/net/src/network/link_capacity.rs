@@ -19,6 +19,13 @@ pub struct LinkCapacity {
     pub down: Option<u64>,
 }
 
+impl LinkCapacity {
+    /// The size of the downlink's queue, or `None` if the link is unlimited.
+    pub fn downlink_queue_bytes(self) -> Option<usize> {
+        Some(MAX_QUEUE_BYTES.max((self.down? / 8 * MAX_QUEUE.as_secs()) as usize))
+    }
+}
+
 /// A rate-limited FIFO queue for a node's incoming packets.
 #[derive(Debug)]
 pub struct Downlink {

@@ -46,6 +46,14 @@ impl RateLimit {
         Some(done)
     }
 
+    /// How many more packets with `bytes` of UDP payload the queue takes at `now`.
+    pub(super) fn room(&self, now: Time, bytes: usize) -> usize {
+        let backlog = self.waiting.back().map_or(Duration::ZERO, |packet| packet.leaves_at.since(now));
+        let free = max_queue_delay(self.bits_per_second, self.ip).saturating_sub(backlog);
+        let each = transmission_time(self.bits_per_second, self.ip, 1, bytes);
+        (free.as_nanos() / each.as_nanos().max(1)) as usize
+    }
+
     /// See [`Uplink::flight_times`](super::Uplink::flight_times).
     pub(super) fn flight_times(&self, flights: &[(usize, usize)]) -> Vec<(Duration, Duration)> {
         // For each flight: total transmission time, packet count and mean time per packet.

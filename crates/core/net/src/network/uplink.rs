@@ -279,6 +279,11 @@ impl Uplink {
         self.enqueue(now, to, self.zone_of(to), bytes).is_some()
     }
 
+    /// How many packets with `bytes` of UDP payload fit in the queue toward `to`, or `None` without a rate limit.
+    pub fn room(&mut self, now: Time, to: NodeId, bytes: usize) -> Option<usize> {
+        Some(self.rate_limit_mut(self.zone_of(Some(to)))?.room(now, bytes))
+    }
+
     /// Queues and counts a packet. Returns its departure time, or `None` if the queue is full.
     #[inline]
     fn enqueue(&mut self, now: Time, to: Option<NodeId>, zone: usize, bytes: usize) -> Option<Time> {

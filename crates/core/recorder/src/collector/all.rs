@@ -46,7 +46,7 @@ impl Collectors {
             consensus: ConsensusCollector::default(),
             conflicts: ConflictsCollector::new(case.workload.hot_keys > 0, nodes),
             churn: ChurnCollector::default(),
-            catch_up: CatchUpCollector::new(case, truth),
+            catch_up: CatchUpCollector::new(case, truth, &preloaded_keys),
             membership: MembershipCollector::default(),
             consistency: ConsistencyCollector::default(),
             preloaded_keys: PreloadedKeysCollector::new(preloaded_keys),
@@ -122,7 +122,7 @@ impl Collectors {
         utilization::finish(end, run);
 
         // These build on the faults, the final views and the number of writes.
-        super::fault::add_worst_cases(end, run);
+        super::fault::add_worst_cases(end, |fault| self.catch_up.time_after(fault), run);
         bandwidth::finish(end, run);
     }
 }

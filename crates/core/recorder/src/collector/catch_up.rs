@@ -1,18 +1,20 @@
 //! Follows joining and returning nodes until they have the writes they missed.
 
+mod stored_keys;
 mod versions;
 
 use std::{
     cmp::Ordering,
     collections::{BTreeMap, BTreeSet},
+    time::Duration,
 };
 
 use rumormill_net::Transmission;
-use rumormill_protocol::{Dot, NodeId, NodeSet, Time};
+use rumormill_protocol::{Dot, Key, NodeId, NodeSet, Time};
 use rumormill_results::{CensoredHistogram, Run, Value, metric};
-use rumormill_scenario::{Case, FaultKind, PlannedFault};
+use rumormill_scenario::{Case, PlannedFault};
 
-use self::versions::WriterVersions;
+use self::{stored_keys::StoredKeys, versions::WriterVersions};
 use crate::{
     collector::{Collector, End, Observation},
     time::micros,
@@ -25,7 +27,7 @@ const INITIAL_VERSION: u64 = 1;
 /// Derives each node's versions from its events, which unlike a query is exact at any instant on any backend.
 #[derive(Debug, Default)]
 pub(crate) struct CatchUpCollector {
-    /// Unset if no node will join or return, or if the protocol has no versions.
+    /// Unset if no node will join or return, or if the protocol keeps no state.
     is_enabled: bool,
     /// Without latency, the packet that completes a catch-up leaves at the very moment it ends. Otherwise,
     /// packets at that moment are only reactions to it.
@@ -34,15 +36,21 @@ pub(crate) struct CatchUpCollector {
     live: NodeSet,
     /// Indexed by writer.
     writers: Vec<Option<WriterVersions>>,
+    /// Set if nodes may report the writes to a store one by one, instead of their versions.
+    stored_keys: Option<StoredKeys>,
     /// Writers whose data the protocol may drop, so that nobody waits for it until they write again.
     expired: NodeSet,
     open: Vec<Episode>,
     samples: CatchUps,
+    /// How long the closed episodes took that followed a fault, by its index.
+    times_by_fault: BTreeMap<usize, Duration>,
 }
 
 /// The catch-up after one join or fault.
 #[derive(Debug)]
 struct Episode {
+    /// The index of the fault whose end began it.
+    fault: Option<usize>,
     began_at: Time,
     /// When a node last left `missing`, which is the end once that is empty.
     updated_at: Time,
@@ -68,7 +76,12 @@ impl Collector for CatchUpCollector {
                 // Each period of a recurring fault has had its own episode.
                 if ends_in_return(fault) && fault.recurrence.is_none() && !truth.faults.rekey_continues(fault)
                 {
-                    self.begin(at, &returning_nodes(fault, truth), truth);
+                    self.begin_episode(at, Some(number), &returning_nodes(fault, truth), truth);
+                }
+            }
+            Observation::Wrote { node, dot, request: Some(request) } => {
+                if let Some(keys) = &mut self.stored_keys {
+                    keys.record_write(dot, &request.key, [node].into_iter());
                 }
             }
             _ => {}
@@ -95,10 +108,11 @@ impl Collector for CatchUpCollector {
 }
 
 impl CatchUpCollector {
-    pub(crate) fn new(case: &Case, truth: &GroundTruth) -> Self {
+    /// `preloaded_keys` has the keys of each node's initial writes, in order, if the nodes had to issue those.
+    pub(crate) fn new(case: &Case, truth: &GroundTruth, preloaded_keys: &[Vec<Key>]) -> Self {
         let has_joins = truth.generations.nodes() > truth.generations.initial_nodes();
         let has_returns = truth.faults.all().iter().any(|fault| ends_in_return(&fault.planned));
-        if !(has_joins || has_returns) || !truth.writes.are_ordered() {
+        if !(has_joins || has_returns) || truth.writes.are_broadcasts() {
             return Self::default();
         }
 
@@ -106,12 +120,21 @@ impl CatchUpCollector {
         let live: NodeSet = nodes.clone().collect();
 
         let mut writers: Vec<_> = (0..truth.generations.nodes()).map(|_| None).collect();
-        for owner in nodes.filter(|&node| truth.writes.last_initial(node) > 0) {
+        for owner in nodes.clone().filter(|&node| truth.writes.last_initial(node) > 0) {
             writers[owner.index()] = Some(WriterVersions::new(live.clone(), INITIAL_VERSION));
+        }
+
+        let mut stored_keys = StoredKeys::default();
+        for (writer, keys) in nodes.clone().zip(preloaded_keys) {
+            let first = (truth.writes.last_initial(writer) + 1).saturating_sub(keys.len() as u64);
+            for (counter, key) in (first..).zip(keys) {
+                stored_keys.record_write(Dot { writer, counter }, key, nodes.clone());
+            }
         }
 
         Self {
             is_enabled: true,
+            stored_keys: truth.writes.tracks_keys.then_some(stored_keys),
             includes_end: case.network.latency.is_zero(),
             writers,
             live,
@@ -128,6 +151,18 @@ impl CatchUpCollector {
 
     /// Starts an episode for nodes that have just joined or returned, unless none of them is behind.
     pub(crate) fn begin(&mut self, at: Time, affected: &[NodeId], truth: &GroundTruth) {
+        self.begin_episode(at, None, affected, truth);
+    }
+
+    /// How long the nodes took to catch up after the fault with this index, or `None` if some haven't.
+    pub(crate) fn time_after(&self, fault: usize) -> Option<Duration> {
+        match self.open.iter().find(|episode| episode.fault == Some(fault)) {
+            Some(episode) => Some(episode.ended_at()? - episode.began_at),
+            None => Some(self.times_by_fault.get(&fault).copied().unwrap_or_default()),
+        }
+    }
+
+    fn begin_episode(&mut self, at: Time, fault: Option<usize>, affected: &[NodeId], truth: &GroundTruth) {
         let mut targets = vec![0; truth.generations.nodes()];
         let live = affected.iter().filter(|node| self.live.contains(**node));
         let mut missing: BTreeMap<_, _> = live.map(|&node| (node, 0)).collect();
@@ -147,6 +182,7 @@ impl CatchUpCollector {
         missing.retain(|_, count| *count > 0);
         if !missing.is_empty() {
             self.open.push(Episode {
+                fault,
                 began_at: at,
                 updated_at: at,
                 behind: missing.keys().copied().collect(),
@@ -187,6 +223,22 @@ impl CatchUpCollector {
         }
     }
 
+    /// Records that these nodes have one write to a store, which says nothing about the other keys.
+    pub(crate) fn record_received(&mut self, dot: Dot, arrivals: &[(NodeId, Time)], truth: &GroundTruth) {
+        let writer = dot.writer;
+        for &(node, at) in arrivals {
+            let Some(keys) = &mut self.stored_keys else { return };
+            keys.record_received(dot, node);
+
+            let versions = self.writers.get(writer.index()).and_then(Option::as_ref);
+            let later_writes = versions.map_or(0, |versions| versions.of(node)).checked_sub(INITIAL_VERSION);
+            let counter = later_writes.map_or(0, |writes| truth.writes.last_initial(writer) + writes);
+            if let Some(last) = keys.last_in_order(node, Dot { writer, counter }) {
+                self.record_version(last, &[(node, at)], truth);
+            }
+        }
+    }
+
     /// Stops waiting for a writer's data, which the protocol may now drop.
     pub(crate) fn expire(&mut self, at: Time, writer: NodeId) {
         self.expired.insert(writer);
@@ -223,6 +275,8 @@ impl CatchUpCollector {
     pub(crate) fn close_episodes(&mut self, now: Time) {
         for episode in self.open.extract_if(.., |episode| episode.ended_at().is_some_and(|end| end < now)) {
             episode.report(now, &mut self.samples);
+            self.times_by_fault
+                .extend(episode.fault.map(|fault| (fault, episode.updated_at - episode.began_at)));
         }
     }
 
@@ -240,6 +294,9 @@ impl CatchUpCollector {
 
     fn record_down(&mut self, at: Time, node: NodeId) {
         self.live.remove(node);
+        if let Some(keys) = &mut self.stored_keys {
+            keys.record_down(node);
+        }
         for episode in &mut self.open {
             episode.stop_awaiting(at, node);
         }
@@ -309,16 +366,13 @@ impl Episode {
 
 /// Whether a fault temporarily takes nodes away, as opposed to degrading them.
 fn ends_in_return(fault: &PlannedFault) -> bool {
-    fault.duration.is_some() && (fault.kind.stops_nodes() || fault.kind.suspends_nodes() || cuts_links(fault))
-}
-
-fn cuts_links(fault: &PlannedFault) -> bool {
-    fault.kind.is_partition() || fault.kind == FaultKind::Loss && fault.settings.loss >= 1.0
+    fault.duration.is_some()
+        && (fault.kind.stops_nodes() || fault.kind.suspends_nodes() || fault.cuts_links())
 }
 
 /// A fault's own nodes, or for a partition the side with fewer live nodes, or both sides if they are equal.
 fn returning_nodes(fault: &PlannedFault, truth: &GroundTruth) -> Vec<NodeId> {
-    if !cuts_links(fault) {
+    if !fault.cuts_links() {
         return fault.nodes.clone();
     }
 

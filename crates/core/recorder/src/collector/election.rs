@@ -7,6 +7,7 @@ use std::{
 
 use rumormill_protocol::{Event, MessageCategory, NodeId, Time};
 use rumormill_results::{Histogram, Run, metric};
+use rumormill_scenario::PlannedFault;
 
 use crate::{
     collector::{Collector, End, Observation},
@@ -26,8 +27,8 @@ pub(crate) struct ElectionCollector {
     /// Indexed by node ID: the leader that a live node follows.
     leader_by_node: Vec<Option<Term>>,
     followers: BTreeMap<Term, usize>,
-    /// Number of nodes that are up.
-    live: usize,
+    /// The nodes that are up.
+    live: BTreeSet<NodeId>,
     /// Restarted or new nodes that have not followed a leader yet. An election counts as finished without
     /// them.
     fresh_nodes: BTreeSet<NodeId>,
@@ -35,7 +36,9 @@ pub(crate) struct ElectionCollector {
     acting_leaders: BTreeSet<NodeId>,
     /// Paused nodes. A paused leader does not act, so it does not count.
     paused: BTreeSet<NodeId>,
-    /// The last leader that all nodes followed.
+    /// The active faults that keep nodes apart.
+    cuts: Vec<PlannedFault>,
+    /// The last leader that all nodes followed, as far as they could reach it.
     agreed_term: Option<Term>,
     /// Whether this leader has gone down since. If it leads again after a restart, that is another election.
     agreed_ended: bool,
@@ -52,7 +55,7 @@ pub(crate) struct ElectionCollector {
 
 impl Collector for ElectionCollector {
     #[inline]
-    fn observe(&mut self, at: Time, observation: &Observation<'_>, _: &GroundTruth) {
+    fn observe(&mut self, at: Time, observation: &Observation<'_>, truth: &GroundTruth) {
         match *observation {
             Observation::Reported { node, event: Event::LeaderChosen { leader, term } } => {
                 self.follow(at, node, Some((leader, term)));
@@ -62,6 +65,12 @@ impl Collector for ElectionCollector {
             Observation::Down(departure) => self.record_down(at, departure.node),
             Observation::Paused { node, is_paused: true } => self.pause(at, node),
             Observation::Paused { node, is_paused: false } => self.resume(at, node),
+            Observation::FaultBegan(_) | Observation::FaultEnded(_) if self.is_enabled => {
+                let active = truth.faults.all().iter().filter(|fault| fault.is_active());
+                let cuts = active.map(|fault| &fault.planned).filter(|fault| keeps_apart(fault));
+                self.cuts = cuts.cloned().collect();
+                self.update_agreement(at);
+            }
             Observation::RunEnded => self.accumulate_until(at),
             _ => {}
         }
@@ -84,7 +93,8 @@ impl Collector for ElectionCollector {
 impl ElectionCollector {
     /// Creates the collector for `nodes` nodes, of which the first `initial_nodes` are up from the start.
     pub(crate) fn new(is_enabled: bool, nodes: usize, initial_nodes: usize, start: Time) -> Self {
-        Self { is_enabled, start, leader_by_node: vec![None; nodes], live: initial_nodes, ..Self::default() }
+        let live = (0..initial_nodes as u32).map(NodeId).collect();
+        Self { is_enabled, start, leader_by_node: vec![None; nodes], live, ..Self::default() }
     }
 
     /// Records the leader that `node` now follows, if any.
@@ -100,7 +110,7 @@ impl ElectionCollector {
         self.paused.remove(&node);
         self.fresh_nodes.remove(&node);
         self.agreed_ended |= self.agreed_term.is_some_and(|(leader, _)| leader == node);
-        self.live -= 1;
+        self.live.remove(&node);
         self.update_agreement(at);
     }
 
@@ -108,21 +118,23 @@ impl ElectionCollector {
         self.accumulate_until(at);
         self.set_leader(node, None);
         self.fresh_nodes.insert(node);
-        self.live += 1;
+        self.live.insert(node);
         self.update_agreement(at);
     }
 
     fn pause(&mut self, at: Time, node: NodeId) {
         self.accumulate_until(at);
         self.paused.insert(node);
+        self.update_agreement(at);
     }
 
     fn resume(&mut self, at: Time, node: NodeId) {
         self.accumulate_until(at);
         self.paused.remove(&node);
+        self.update_agreement(at);
     }
 
-    /// Whether all live nodes follow the same live leader.
+    /// Whether the live nodes follow the same live leader.
     fn has_agreed_leader(&self) -> bool {
         self.disagreeing_since.is_none() && self.agreed_term.is_some() && self.fresh_nodes.is_empty()
     }
@@ -142,7 +154,7 @@ impl ElectionCollector {
         // A paused node can still consider itself the leader, so the term with the most followers counts.
         let terms = self.acting_leaders.iter().filter_map(|leader| self.leader_by_node[leader.index()]);
         let following = terms.filter_map(|term| self.followers.get(&term)).max().copied();
-        run.details.nodes_without_leader = (self.live - following.unwrap_or(0)) as u64;
+        run.details.nodes_without_leader = (self.live.len() - following.unwrap_or(0)) as u64;
 
         run.metrics.set(metric::ELECTIONS, self.agreements.count());
         run.metrics.set(metric::LEADERLESS, self.time_without_leader);
@@ -193,11 +205,33 @@ impl ElectionCollector {
         }
     }
 
-    /// Checks whether all nodes now follow the same leader.
+    /// Whether a majority of the nodes can reach a leader, and all of those follow it.
+    fn is_agreed(&self, term @ (leader, _): Term) -> bool {
+        let voters = self.live.len() - self.fresh_nodes.len();
+        let is_majority = |count: usize| 2 * count > voters;
+        let reaching =
+            || self.live.difference(&self.fresh_nodes).filter(|node| self.can_reach(**node, leader));
+        self.followers.get(&term).is_some_and(|followers| is_majority(*followers))
+            && reaching().all(|node| self.leader_by_node[node.index()] == Some(term))
+            && is_majority(reaching().count())
+    }
+
+    fn can_reach(&self, node: NodeId, leader: NodeId) -> bool {
+        let separates = |fault: &PlannedFault| {
+            if fault.kind.is_partition() {
+                fault.separates(node, leader)
+            } else {
+                fault.affects(node, leader) || fault.affects(leader, node)
+            }
+        };
+        let is_paused = self.paused.contains(&node) || self.paused.contains(&leader);
+        node == leader || !is_paused && !self.cuts.iter().any(separates)
+    }
+
+    /// Checks whether the nodes now follow the same leader.
     fn update_agreement(&mut self, now: Time) {
-        let voters = self.live - self.fresh_nodes.len();
         let mut leaders = self.acting_leaders.iter().filter_map(|leader| self.leader_by_node[leader.index()]);
-        match leaders.find(|term| self.followers.get(term) == Some(&voters)) {
+        match leaders.find(|term| self.is_agreed(*term)) {
             None => {
                 self.disagreeing_since.get_or_insert(now);
             }
@@ -215,6 +249,10 @@ impl ElectionCollector {
             }
         }
     }
+}
+
+fn keeps_apart(fault: &PlannedFault) -> bool {
+    fault.cuts_links() || fault.kind.suspends_nodes() && fault.recurrence.is_none()
 }
 
 #[cfg(test)]
@@ -320,8 +358,8 @@ mod tests {
         );
         assert_eq!(report.metrics.count(metric::ELECTIONS), 1);
         assert!(
-            report.metrics.micros(metric::ELECTION_LATENCY.at(Statistic::Max)).abs_diff(7_000_000) <= 7_000,
-            "from 16 s to 23 s"
+            report.metrics.micros(metric::ELECTION_LATENCY.at(Statistic::Max)).abs_diff(6_000_000) <= 6_000,
+            "from 11 s to 17 s"
         );
     }
 

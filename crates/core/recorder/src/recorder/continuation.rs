@@ -49,7 +49,7 @@ impl Recorder<'_> {
     pub(super) fn continue_after(&mut self, earlier: &EarlierRuns) {
         self.truth.writes.continue_after(&earlier.writes);
         // Earlier writes have become initial ones, which every node starts with.
-        self.collectors.catch_up = CatchUpCollector::new(self.case, &self.truth);
+        self.collectors.catch_up = CatchUpCollector::new(self.case, &self.truth, &self.start.preloaded_keys);
 
         for &dot in &earlier.spread_writes {
             self.truth.bootstrap.mark_spread(dot);

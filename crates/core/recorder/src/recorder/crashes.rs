@@ -97,8 +97,10 @@ fn merge_detection(run: &mut Run, round: &mut Run) {
     let is_round_worse =
         round.metrics.count(metric::FALSE_POSITIVES) >= run.metrics.count(metric::FALSE_POSITIVES);
     run.copy_from(round, |row| {
-        let describes_faults =
-            matches!(row, metric::PARTITION | metric::RECOVERY | metric::UNNOTICED_RESTARTS);
+        let describes_faults = matches!(
+            row,
+            metric::PARTITION | metric::RECOVERY | metric::BACK_TO_NORMAL | metric::UNNOTICED_RESTARTS
+        );
         row.group == MetricGroup::Detection
             && !describes_faults
             && (is_round_worse || !DISTINCT_NODES.contains(&row))

@@ -159,8 +159,10 @@ impl Recorder<'_> {
             if self.truth.writes.tracks_keys {
                 self.recent.record_overwrite(dot, arrivals, &self.truth);
                 self.truth.bootstrap.ignore_initial_writes();
+                self.collectors.catch_up.record_received(dot, arrivals, &self.truth);
+            } else {
+                self.collectors.catch_up.disable();
             }
-            self.collectors.catch_up.disable();
             return self.truth.writes.mark_unordered();
         }
 

@@ -1,10 +1,15 @@
 //! Assembles a run's result.
 
+use std::collections::BTreeMap;
+
+use itertools::Itertools;
+use rumormill_net::NodeSnapshot;
 use rumormill_protocol::{NodeId, Observations};
 use rumormill_results::{
-    Anomaly, AnomalyKind, Conditions, Details, FleetResult, Optimization, Run, StrategyInfo, Unit, Value,
-    Verdict, code, metric,
+    Anomaly, AnomalyKind, Conditions, Details, FleetResult, Metrics, Optimization, Run, StrategyInfo, Trend,
+    Unit, Value, Verdict, code, mean, metric,
 };
+use rumormill_scenario::Case;
 
 use super::Recorder;
 use crate::{
@@ -63,14 +68,23 @@ impl<'a> Recorder<'a> {
 
         let mut run = self.describe(outcome, traffic);
         self.collectors.finish(&end, &mut run);
-        run.metrics.set(metric::BOOT, outcome.boot.seconds);
-        run.metrics.set(metric::BOOT_BYTES, outcome.boot.wire_bytes_per_node);
+        if !outcome.boot.lacks_membership {
+            run.metrics.set(metric::BOOT, outcome.boot.seconds);
+            run.metrics.set(metric::BOOT_BYTES, outcome.boot.wire_bytes_per_node);
+        }
         run.recording.nodes = traffic.by_node();
 
         let Run { conditions, details, metrics, .. } = &mut run;
         let faults = details.faults.iter().map(|fault| (fault.kind, fault.nodes));
         conditions.count_events(faults, details.joined_nodes, details.departed_nodes);
         conditions.workload.writes_per_second = metrics.or_zero(metric::OFFERED);
+        conditions.gossip.reached_peers = reached_peers(self.case, traffic);
+        conditions.revisions = revisions(self.case, metrics);
+        if outcome.boot.lacks_membership {
+            conditions
+                .caveats
+                .push("the library doesn't report all members, so its boot has no time".to_owned());
+        }
         conditions.caveats.extend(details.fleet.iter().flat_map(FleetResult::caveats));
         if details.transport.offloaded_packets > 0 {
             details.optimizations.push(Optimization::SegmentationOffload);
@@ -95,11 +109,21 @@ impl<'a> Recorder<'a> {
                 .stall_effects(&stall::merge_overlapping(outcome.snapshot.snapshot.stalls.clone())),
         });
         // Stalled nodes send nothing, which would look like drift.
-        run.details.trend = traffic.trend().filter(|_| run.verdict.status.is_valid());
+        let trend = traffic.trend().filter(|_| run.verdict.status.is_valid());
+        run.details.trend = trend.map(|trend| Trend { warm_up_bandwidth: self.warm_up_bandwidth(), ..trend });
         if run.verdict.has(code::LATE_DELIVERIES) {
             mark_traffic_as_lower_bound(&mut run);
         }
         run
+    }
+
+    /// Wire bytes per node per second between the samples of the warm-up.
+    fn warm_up_bandwidth(&self) -> Vec<f64> {
+        let nodes = self.case.cluster.nodes as f64;
+        let parts = self.warm_up_samples.iter().tuple_windows();
+        parts
+            .map(|(from, to)| to.1.saturating_sub(from.1) as f64 / (to.0 - from.0).as_secs_f64() / nodes)
+            .collect()
     }
 
     /// Computes how stalls changed the times of writes and failures. `stalls` do not overlap.
@@ -148,7 +172,7 @@ impl<'a> Recorder<'a> {
                 has_joined: outcome.boot.has_joined,
                 booted_nodes: outcome.boot.nodes_up,
                 packet_hash: last.packet_hash.clone(),
-                is_catch_up_unreported: !self.truth.writes.are_ordered() && !case.is_stable(),
+                is_catch_up_unreported: self.truth.writes.are_broadcasts() && !case.is_stable(),
                 ..Details::default()
             },
             ..Run::default()
@@ -173,6 +197,40 @@ impl<'a> Recorder<'a> {
         }
         worst
     }
+}
+
+/// The mean number of peers in a round, if it is noticeably below the fanout. Rounds with neighbors only use their open
+/// connections.
+fn reached_peers(case: &Case, traffic: &Traffic<'_>) -> Option<f64> {
+    let gossip = &case.subject().gossip;
+    let fanout = gossip.fanout?;
+    let resized = traffic.midpoint.as_ref().filter(|_| {
+        let sizes = case.size_range();
+        sizes.start() != sizes.end()
+    });
+
+    let nodes = resized
+        .unwrap_or(&traffic.before.snapshot)
+        .nodes
+        .iter()
+        .filter(|node| !node.crashed && node.alive > 1);
+    let reachable =
+        |node: &NodeSnapshot| if gossip.has_neighbors { node.open_connections } else { node.alive - 1 };
+    let (peers, _) = mean(&Vec::from_iter(nodes.map(|node| reachable(node).min(fanout) as f64)));
+    Some((10.0 * peers).round() / 10.0).filter(|peers| (1.0..fanout as f64).contains(peers))
+}
+
+/// See [`Conditions::revisions`].
+fn revisions(case: &Case, metrics: &Metrics) -> BTreeMap<String, u32> {
+    let subject = case.subject();
+    let has_congestion =
+        case.mode().is_simulated() && metrics.or_zero(metric::TCP) > 0.0 && case.may_congest();
+    let all = [
+        (format!("{} model", subject.name), subject.notes.writes_revised_in.filter(|_| case.has_writes())),
+        ("TCP model".to_owned(), has_congestion.then_some(2)),
+        ("default warm-up".to_owned(), case.warms_up_connections().then_some(2)),
+    ];
+    all.into_iter().filter_map(|(name, version)| Some((name, version?))).collect()
 }
 
 /// Reports an anomaly if the cluster stopped sending.

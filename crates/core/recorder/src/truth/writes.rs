@@ -353,6 +353,11 @@ impl Writes {
         matches!(self.model, DeliveryModel::Log)
     }
 
+    /// Whether writes are independent events, so that there is no state to catch up with.
+    pub(crate) const fn are_broadcasts(&self) -> bool {
+        matches!(self.model, DeliveryModel::Broadcast)
+    }
+
     /// Records that a live node ended with the writes of `writer` up to `version`.
     pub(crate) fn record_stored(&mut self, writer: NodeId, version: u64) {
         if !self.are_ordered() {

@@ -116,7 +116,8 @@ pub(super) fn filling_history(Facts { run, end, .. }: &Facts<'_>) -> Option<Prob
                 mean(&Vec::from_iter(own_bytes)).0 * end.traffic.messages(MessageCategory::Delta) as f64;
             (
                 written(writes_later) / written(writes_now),
-                resent_bytes / run.metrics.or_zero(metric::BANDWIDTH_TOTAL),
+                // Nodes send their own values as deltas, or all of them along with the member list.
+                resent_bytes / run.metrics.or_zero(metric::BANDWIDTH_TOTAL) + share(run, "members"),
                 WRITES_PER_KEY * keys,
             )
         }

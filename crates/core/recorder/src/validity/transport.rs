@@ -121,7 +121,9 @@ pub(super) fn backlog(facts @ Facts { run, end, .. }: &Facts<'_>) -> Option<Prob
     let QueueDepths { members, intents, writes, warnings, dropped } = run.details.queues.unwrap_or_default();
     let closed = run.details.transport.slow_peer_disconnects;
     let has_deaf_peers = facts.faults().any(|fault| fault.kind.suspends_nodes() || fault.kind.is_partition());
-    let remedy = if end.case.traced_workload().is_some() { "" } else { " Lower --rate." };
+    // Nodes that consider each other dead stop gossiping at any rate.
+    let is_split = run.details.membership.false_positive_entries > 0;
+    let remedy = if end.case.traced_workload().is_some() || is_split { "" } else { " Lower --rate." };
 
     let text = if writes.max > 0 && members.mean > MESSAGES_PER_PACKET {
         format!(

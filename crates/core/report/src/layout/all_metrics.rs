@@ -69,12 +69,13 @@ fn faults(runs: &[Run]) -> Table {
         let FaultReport { kind, nodes, at_us, until_us, .. } = *fault;
         let nodes = pluralize(nodes, "node", "nodes");
         let until = until_us.map_or_else(String::new, |until| format!(" to {}", offset(until)));
-        let label = format!("{}: recovery from {kind} of {nodes}, {}{until}", index + 1, offset(at_us));
+        let label =
+            format!("{}: back to normal after {kind} of {nodes}, {}{until}", index + 1, offset(at_us));
 
         let cells = runs.iter().map(|run| {
             let mark = if run.verdict.status.is_distorted() { " !" } else { "" };
-            let healed_us = run.details.faults.get(index).and_then(|fault| fault.healed_us);
-            healed_us.map_or(NO_VALUE.to_owned(), |us| units::duration_us(us) + mark)
+            let normal_us = run.details.faults.get(index).and_then(FaultReport::back_to_normal_us);
+            normal_us.map_or(NO_VALUE.to_owned(), |us| units::duration_us(us) + mark)
         });
         table.row(&label, None, cells);
     }

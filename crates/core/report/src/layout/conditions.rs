@@ -33,11 +33,7 @@ pub(super) fn describe(summary: &Summary) -> Vec<Fact> {
     if let Some(age) = range(ages, age).filter(|_| depends_on_age(summary)) {
         facts.push(Fact::new("history", format!("cluster age {age}")));
     }
-    let (stateful, stateless): (Vec<&Row>, _) = rows.iter().partition(|row| row.has_state());
-    if !stateful.is_empty() && !stateless.is_empty() {
-        let names = list(&stateless.iter().map(|row| row.variant.clone()).unique().collect_vec());
-        facts.push(Fact::new("caveat", format!("no state to replicate for {names}")));
-    }
+    facts.extend(missing_state(&rows).into_iter().map(|text| Fact::new("caveat", text)));
     facts.extend(
         resent_writes(&rows).into_iter().chain(handshakes(&rows)).map(|text| Fact::new("caveat", text)),
     );
@@ -69,6 +65,25 @@ pub(super) fn setting(summary: &Summary) -> String {
         Some(rate) => format!("{rate} on {nodes} {kinds} nodes{state}."),
         None => format!("{nodes} idle {kinds} nodes{state}."),
     }
+}
+
+/// Names the variants that have less state than those that they are compared with.
+fn missing_state(rows: &[&Row]) -> Vec<String> {
+    let workloads = rows.iter().filter(|row| !row.has_state() && rows.iter().any(|other| other.has_state()));
+    let phrases = workloads.filter_map(|row| {
+        let workload = &row.cluster()?.workload;
+        let last_values = workload.age_seconds.filter(|_| workload.resent_writes.is_none());
+        Some((last_values.map(age), row.variant.clone()))
+    });
+
+    let groups = phrases.unique().into_group_map().into_iter().sorted();
+    let describe = |(age, names): (Option<String>, Vec<String>)| match age {
+        Some(age) => {
+            format!("only the keys written in a cluster.age of {age} are state for {}", list(&names))
+        }
+        None => format!("no state to replicate for {}", list(&names)),
+    };
+    groups.map(describe).collect()
 }
 
 /// Says what a log of earlier writes costs, because its length is a choice that the protocol leaves to its users.
@@ -133,8 +148,12 @@ fn untimed_outages(rows: &[Row]) -> Option<String> {
     let limit = time(PlannedFault::MIN_LONG_RESTART.as_secs_f64());
     parts.extend(short.map(|short| format!("{short} too short to time (under {limit})")));
 
-    let early = counted(samples.map(|samples| samples.early_crashes), "crash", "crashes");
+    let early = counted(samples.clone().map(|samples| samples.early_crashes), "crash", "crashes");
     parts.extend(early.map(|early| format!("{early} came too soon after a join or restart to time")));
+    let dead = counted(samples.map(|samples| samples.already_dead_crashes), "node was", "nodes were");
+    parts.extend(
+        dead.map(|dead| format!("{dead} considered dead before crashing, which leaves nothing to time")),
+    );
     (!parts.is_empty()).then(|| parts.join("; "))
 }
 
@@ -142,7 +161,7 @@ fn untimed_outages(rows: &[Row]) -> Option<String> {
 fn omits_detection(row: &Row) -> bool {
     row.cluster().is_some_and(|cluster| cluster.omits_crash_round)
         && row.metrics.number(metric::FAILURES) == Some(0.0)
-        && row.samples.early_crashes == 0
+        && row.samples.early_crashes + row.samples.already_dead_crashes == 0
 }
 
 /// The cluster, network and workload of these rows, plus their faults, common settings and models if they
@@ -248,11 +267,14 @@ fn nodes(clusters: &[&Conditions]) -> Option<String> {
 
 fn gossip(clusters: &[&Conditions], strategy: Option<&str>) -> String {
     let all = clusters.iter().map(|cluster| cluster.gossip);
-    let peers = counted(all.clone().filter_map(|gossip| gossip.fanout), "peer", "peers");
+    let peers = all.clone().filter_map(|gossip| gossip.reached_peers.or(Some(gossip.fanout? as f64)));
+    let noun = if peers.clone().all(|peers| peers == 1.0) { "peer" } else { "peers" };
+    let peers = range(peers, |peers| peers.to_string());
     let interval = range(all.clone().filter_map(|gossip| gossip.interval_seconds), time);
     let suspicion = range(all.filter_map(|gossip| gossip.suspicion_seconds), time);
 
-    let mut parts = Vec::from_iter(peers.zip(interval).map(|(peers, time)| format!("{peers} every {time}")));
+    let mut parts =
+        Vec::from_iter(peers.zip(interval).map(|(peers, time)| format!("{peers} {noun} every {time}")));
     parts.extend(suspicion.map(|time| format!("suspicion timeout {time}")));
     match strategy {
         Some(strategy) if !parts.is_empty() => format!("{strategy}, {}", parts.join("; ")),

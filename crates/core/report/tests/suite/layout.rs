@@ -116,6 +116,7 @@ fn fault(kind: FaultKind, at: i64, until: Option<i64>, healed: Option<u64>) -> F
         at_us: at * 1_000_000,
         until_us: until.map(|until| until * 1_000_000),
         healed_us: healed.map(|healed| healed * 1_000_000),
+        converged_us: Some(0),
         ..FaultReport::default()
     }
 }
@@ -127,8 +128,8 @@ fn individual_faults_have_rows() {
             vec![fault(FaultKind::Partition, 5, Some(25), Some(3)), fault(FaultKind::Crash, 6, None, None)];
     })]);
 
-    assert_eq!(row(&text, "1: recovery from partition of 20 nodes, 5.00 s to 25.0 s"), ["3.00 s"]);
-    assert_eq!(row(&text, "2: recovery from crash of 20 nodes, 6.00 s"), ["–"]);
+    assert_eq!(row(&text, "1: back to normal after partition of 20 nodes, 5.00 s to 25.0 s"), ["3.00 s"]);
+    assert_eq!(row(&text, "2: back to normal after crash of 20 nodes, 6.00 s"), ["–"]);
 
     let restarts = (1..=50).map(|at| fault(FaultKind::Restart, at, Some(at + 1), Some(1))).collect();
     let text = all_metrics(&[run("full", 1.0).with(|variant| variant.details.faults = restarts)]);

@@ -49,8 +49,7 @@ impl CensoredHistogram {
         all
     }
 
-    /// The statistics that have samples. Percentiles include censored samples. The mean doesn't, so they make it a
-    /// lower bound.
+    /// The statistics of all samples. Those that the censored ones could still raise are lower bounds.
     pub(crate) fn statistics(&self) -> Vec<(Statistic, Value)> {
         let all = self.at_least();
         if all.count() == 0 {
@@ -72,11 +71,9 @@ impl CensoredHistogram {
             value.is_lower_bound = value.number >= censored_from as f64;
         }
 
-        if self.observed.count() > 0 {
-            let is_lower_bound = all.counts().max() >= censored_from;
-            let mean = Value { is_lower_bound, ..Value::exact(self.observed.counts().mean().round()) };
-            statistics.push((Statistic::Mean, mean));
-        }
+        let is_lower_bound = all.counts().max() >= censored_from;
+        statistics
+            .push((Statistic::Mean, Value { is_lower_bound, ..Value::exact(all.counts().mean().round()) }));
         statistics
     }
 
@@ -117,7 +114,7 @@ mod tests {
     #[test]
     fn censored_samples_use_elapsed_time_as_lower_bound() {
         assert_eq!(read(1..=3, &[30; 6], P50), (30.0, true));
-        assert_eq!(read(1..=3, &[30; 6], Mean), (2.0, true));
+        assert_eq!(read(1..=3, &[30; 6], Mean), (21.0, true));
         assert_eq!(read(1..=9, &[20], P99), (20.0, true));
     }
 

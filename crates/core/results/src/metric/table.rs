@@ -12,6 +12,7 @@ macro_rules! metrics {
         $(#[$wording:ident $arguments:tt])*
         $id:ident = $name:literal, $unit:ident, $kind:ident, $better:ident, $seeds:ident, $level:ident
             $(needs $needs:ident)?
+            $(redefined $redefined:literal)?
             $(=> $($rule:ident $(at $statistic:ident)?),+)?;
     )+})+) => {
         $($(
@@ -28,6 +29,7 @@ macro_rules! metrics {
                 group: MetricGroup::$group,
                 basis: Basis::$basis,
                 needs: Observations::empty()$(.union(Observations::$needs))?,
+                redefined_in: [1 $(, $redefined)?].last().copied().expect("the list isn't empty"),
                 rules: &[$($((RegressionRule::$rule, &[$(Statistic::$statistic)?]),)+)?],
                 statistic: None,
                 message_type: None,
@@ -43,14 +45,15 @@ macro_rules! metrics {
 // MetricGroup, Basis {
 //     /// Description
 //     #[wording]
-//     CONSTANT = "name", Unit, Kind, Better, AcrossSeeds, Level needs OBSERVATION
+//     CONSTANT = "name", Unit, Kind, Better, AcrossSeeds, Level needs OBSERVATION redefined METHOD
 //         => RegressionRule at Statistic, ...;
 // }
 //
 // The wording is optional. `noun` or `counts` names the metric in sentences, `heading` above a column and `card` above a
 // chart. `featured` is like `heading`, and also makes a summary show the metric whenever it isn't zero.
 //
-// A result omits a row if the subject doesn't report the observation that it needs.
+// A result omits a row if the subject doesn't report the observation that it needs. `redefined` gives the last
+// method version that changed its meaning, so that `diff` doesn't compare it with older results.
 //
 // `diff` judges the rows that have a rule. Without `at`, the rule applies to the bare name. Convergence needs
 // three statistics: the median can jump in whole hops, a few stragglers make the mean noisy, and a slow tail barely
@@ -187,20 +190,21 @@ metrics! {
 
     Detection, Facts {
         /// Failed nodes
-        FAILURES = "failures", Count, Scalar, Neither, Mean, Listed needs DEATHS;
+        FAILURES = "failures", Count, Scalar, Neither, Mean, Listed needs DEATHS redefined 2;
     }
 
     Detection, Times {
         /// Time to first suspicion
-        FIRST_SUSPECT = "first-suspect", Seconds, Distribution, Lower, Merged, Listed needs SUSPICIONS;
+        FIRST_SUSPECT = "first-suspect", Seconds, Distribution, Lower, Merged, Listed needs SUSPICIONS redefined 2;
         /// Time to first detection
-        FIRST_DEAD = "first-dead", Seconds, Distribution, Lower, Merged, Listed needs DEATHS;
+        FIRST_DEAD = "first-dead", Seconds, Distribution, Lower, Merged, Listed needs DEATHS redefined 2;
         /// Detection latency
         #[card("Failure detection", "until all know of a crash")]
-        DETECTION = "detection", Seconds, Distribution, Lower, Merged, Main needs DEATHS => Shift at Mean;
+        DETECTION = "detection", Seconds, Distribution, Lower, Merged, Main needs DEATHS redefined 2
+            => Shift at Mean;
         /// Detection latency per observer
         DETECTION_PER_OBSERVER = "detection-per-observer", Seconds, Distribution, Lower, Merged, Listed
-            needs DEATHS;
+            needs DEATHS redefined 2;
         /// Undetected crashes
         #[counts("undetected crash", "undetected crashes")]
         #[featured("undetected", "crashes")]
@@ -233,6 +237,10 @@ metrics! {
         #[noun("membership recovery")]
         #[featured("membership", "recovery")]
         RECOVERY = "recovery", Seconds, Scalar, Lower, Max, Main needs DEATHS => TTest;
+        /// Time until views and data are back to normal
+        #[noun("the time until back to normal")]
+        #[featured("back to", "normal")]
+        BACK_TO_NORMAL = "back-to-normal", Seconds, Scalar, Lower, Max, Main;
     }
 
     CatchUp, Times {
@@ -279,11 +287,11 @@ metrics! {
 
     Election, Times {
         /// Elections
-        ELECTIONS = "elections", Count, Scalar, Neither, Mean, Detail;
+        ELECTIONS = "elections", Count, Scalar, Neither, Mean, Detail redefined 2;
         /// Election latency
         #[noun("election latency")]
         #[featured("election", "latency p50")]
-        ELECTION_LATENCY = "election-latency", Seconds, Distribution, Lower, Mean, Listed => TTest;
+        ELECTION_LATENCY = "election-latency", Seconds, Distribution, Lower, Mean, Listed redefined 2 => TTest;
         /// Time without a leader
         #[noun("time without a leader")]
         #[featured("time without", "a leader")]

@@ -48,6 +48,13 @@ pub struct Conditions {
     pub clock: Option<Clock>,
     /// The fidelity of a simulation.
     pub fidelity: Option<String>,
+    /// Whether `auto` chose that fidelity.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_default_fidelity: bool,
+    /// The models and defaults that shaped this result and have changed since method 1, each with the method version
+    /// that did so.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub revisions: BTreeMap<String, u32>,
     /// The number of agents that ran the nodes, or 0 if they ran in one process.
     pub agents: u64,
     /// The name and version of the program that ran as each node.
@@ -117,6 +124,9 @@ pub struct Network {
 pub struct Gossip {
     /// The number of peers per round, if writes spread in rounds.
     pub fanout: Option<u64>,
+    /// The mean number of peers that a round reaches, if nodes have too few neighbors for their fanout.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reached_peers: Option<f64>,
     /// The time between those rounds.
     pub interval_seconds: Option<f64>,
     /// The shortest time from suspecting a node to declaring it dead.
@@ -130,6 +140,7 @@ impl Gossip {
         let suspicion = node.detector.suspicion_timeout.map(|timeout| timeout.for_nodes(case.cluster.nodes));
         Self {
             fanout: node.gossip.fanout.map(|peers| peers as u64),
+            reached_peers: None,
             interval_seconds: node.gossip.fanout.and(Some(interval.as_secs_f64())),
             suspicion_seconds: suspicion.map(|timeout| timeout.as_secs_f64()),
         }
@@ -289,6 +300,7 @@ impl Conditions {
             backend: case.mode().backend(),
             clock: case.mode().clock(),
             fidelity: case.mode().fidelity().map(|fidelity| fidelity.to_string()),
+            is_default_fidelity: case.has_default_fidelity(),
             model_of: case.subject().notes.model_of.map(str::to_owned),
             caveats: caveats(case),
             network: Network::new(case),
@@ -355,7 +367,8 @@ fn caveats(case: &Case) -> Vec<String> {
     }));
 
     let resends_writes = matches!(case.subject().state.history, Some(History::Log(_) | History::LastValues));
-    if resends_writes && case.has_writes() && case.steady_rate() == 0.0 {
+    let has_traced_state = case.traced_workload().is_some() && case.subject().keeps_last_values();
+    if resends_writes && case.has_writes() && case.steady_rate() == 0.0 && !has_traced_state {
         let name = &case.subject().name;
         caveats.push(format!(
             "{name} starts without the earlier writes that it would resend in an older cluster"

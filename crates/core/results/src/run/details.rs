@@ -213,7 +213,7 @@ pub struct FaultReport {
     /// each other.
     pub healed_us: Option<u64>,
     /// Time from the end of the fault until all nodes had the writes that they should have received before
-    /// its end. Absent if that was not reached, or if the fault does not end.
+    /// its end, and those that returned had caught up. Absent if that was not reached, or if the fault does not end.
     pub converged_us: Option<u64>,
 }
 
@@ -221,6 +221,12 @@ impl FaultReport {
     /// Whether the fault ended.
     pub const fn has_ended(&self) -> bool {
         self.until_us.is_some()
+    }
+
+    /// The time from its end until both views and data were back to normal. A join storm only has the former.
+    pub fn back_to_normal_us(&self) -> Option<u64> {
+        let converged_us = if self.has_ended() { self.converged_us? } else { 0 };
+        Some(self.healed_us?.max(converged_us))
     }
 }
 

@@ -44,6 +44,8 @@ pub enum OutageOutcome {
     Unobserved,
     /// The node crashed before every observer knew that it was up, which gives no latency.
     TooEarly,
+    /// Every observer considered the node dead before it crashed, which gives no latency.
+    AlreadyDead,
     /// The restart was too short to time.
     TooShort,
     /// The node left gracefully.

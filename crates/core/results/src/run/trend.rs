@@ -12,6 +12,9 @@ pub struct Trend {
     pub bandwidth: Vec<f64>,
     /// Applied writes per node per second. Their random variation explains some of the bandwidth's.
     pub deliveries: Vec<f64>,
+    /// The bandwidth in each tenth of the second half of the warm-up, if that was long.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub warm_up_bandwidth: Vec<f64>,
     /// With churn, how long nodes remember a member that has left.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub churn_memory_seconds: Option<f64>,

@@ -85,6 +85,8 @@ pub enum LimitCause {
     Threshold,
     /// The cluster kept up only because writes superseded each other.
     Superseded,
+    /// Nothing limits the rate, because further writes only overwrite each other in a fixed state.
+    Plateau,
     /// The machine running the nodes was saturated.
     Machine {
         /// The host name, or `None` for the local machine.
@@ -128,7 +130,7 @@ impl LimitCause {
             Self::Resource { .. } | Self::Network { .. } => Bottleneck::Link,
             Self::Protocol => Bottleneck::Protocol,
             Self::Threshold => Bottleneck::Threshold,
-            Self::Superseded => Bottleneck::None,
+            Self::Superseded | Self::Plateau => Bottleneck::None,
             Self::Machine { .. } | Self::Capacity { .. } => Bottleneck::Machine,
             Self::Generator { .. } => Bottleneck::Generator,
             Self::Coordinator { .. } => Bottleneck::Coordinator,
@@ -159,6 +161,7 @@ impl fmt::Display for LimitCause {
             Self::Protocol => out.write_str("protocol (faster links and CPUs don't help)"),
             Self::Threshold => out.write_str("your threshold (the cluster keeps up)"),
             Self::Superseded => out.write_str("too few keys (raise cluster.keys_per_node)"),
+            Self::Plateau => out.write_str("none (traffic stops growing)"),
             Self::Machine { host, busy_fraction, lag_us } => write!(
                 out,
                 "{} (CPU {:.0}%, scheduler lag p99 {})",

@@ -1,6 +1,9 @@
 //! Detects bandwidth that is still rising or falling, from all the runs of a row together.
 
-use crate::{Problem, Run, Severity::Warning, Trend, code, mean, try_duration, try_warm_up, units::percent};
+use crate::{
+    Problem, Run, Severity::Warning, Trend, code, format::time, mean, try_duration, try_warm_up,
+    units::percent,
+};
 
 /// A figure that may be off by more than this deserves a warning.
 const MAX_ERROR: f64 = 0.1;
@@ -10,6 +13,9 @@ const LONGER_RUN: f64 = 4.0;
 
 /// A ramp has leveled off if its slope in the second half is below this fraction of its overall slope.
 const LEVELED_OFF_FRACTION: f64 = 1.0 / 3.0;
+
+/// Growth is linear if its slope in the second half is at least this fraction of that in the first.
+const LINEAR_FRACTION: f64 = 0.7;
 
 /// A change must exceed this many standard errors, plus as many again divided by the number of runs, because few
 /// runs estimate the noise poorly.
@@ -23,6 +29,9 @@ const LONGER_WARM_UP: f64 = 10.0;
 
 /// The onset of churn is negligible in a run that is this many times as long as departed nodes are remembered.
 const CHURN_MEMORIES: f64 = 10.0;
+
+/// Fewer parts don't show the noise in each half.
+const MIN_PARTS: usize = 8;
 
 /// The trends of a row's runs.
 #[derive(Default)]
@@ -41,7 +50,7 @@ struct Estimate {
 impl Trends {
     pub(super) fn add(&mut self, run: &Run) {
         let is_usable = |trend: &&Trend| {
-            trend.bandwidth.len() >= 8
+            trend.bandwidth.len() >= MIN_PARTS
                 && trend.deliveries.len() == trend.bandwidth.len()
                 && trend.bandwidth.iter().sum::<f64>() > 0.0
         };
@@ -51,6 +60,30 @@ impl Trends {
     }
 
     pub(super) fn problem(&self) -> Option<Problem> {
+        self.steady_growth().or_else(|| self.change_while_measuring())
+    }
+
+    /// Checks whether bandwidth rose at the same pace up to the end of a long warm-up, and stayed up.
+    fn steady_growth(&self) -> Option<Problem> {
+        let sampled = Vec::from_iter(self.runs.iter().filter(|run| run.warm_up_bandwidth.len() >= MIN_PARTS));
+        sampled.first()?;
+        let runs = Vec::from_iter(sampled.iter().map(|run| relative(&run.warm_up_bandwidth)));
+        let [early, late] = half_slopes(&runs);
+        let rise = drift(&runs, LONGER_RUN - 1.0).filter(|rise| *rise > 0.0)?;
+        let has_stayed_up = sampled.iter().all(|run| mean(&run.bandwidth).0 > mean(&run.warm_up_bandwidth).0);
+
+        (has_stayed_up && early > 0.0 && late > LINEAR_FRACTION * early).then(|| {
+            let text = format!(
+                "Bandwidth grew steadily, by {} in the last half of the {} warm-up, and hasn't leveled off. The nodes \
+                 may keep and resend their history, so the figures only hold for a cluster of this age.",
+                percent(2.0 * rise / (1.0 - rise).max(0.5)),
+                time(self.warm_up_seconds)
+            );
+            Problem::new(Warning, code::DRIFT, text)
+        })
+    }
+
+    fn change_while_measuring(&self) -> Option<Problem> {
         let first = self.runs.first()?;
         // Churn stops adding traffic once the first departed nodes are forgotten.
         let may_continue = first.churn_memory_seconds.is_none_or(|memory| self.measured_seconds < memory);
@@ -117,9 +150,8 @@ fn drift(runs: &[Vec<f64>], phases_ahead: f64) -> Option<f64> {
 
     // For each further phase, a ramp adds its rise over half a phase to the mean.
     let ramp = pool(runs, |run| slope(run).over(run.len() / 2));
-    let early = pool(runs, |run| slope(&run[..run.len() / 2]).over(run.len() / 2));
-    let late = pool(runs, |run| slope(&run[run.len() / 2..]).over(run.len() / 2));
-    let is_ramp = early.value / ramp.value > 0.0 && late.value / ramp.value > LEVELED_OFF_FRACTION;
+    let [early, late] = half_slopes(runs);
+    let is_ramp = early / ramp.value > 0.0 && late / ramp.value > LEVELED_OFF_FRACTION;
     if is_ramp && exceeds(&ramp, MAX_ERROR / phases_ahead) {
         return Some(ramp.value);
     }
@@ -127,6 +159,13 @@ fn drift(runs: &[Vec<f64>], phases_ahead: f64) -> Option<f64> {
     // If the traffic has settled instead, the mean is off by half of the step.
     let step = pool(runs, step);
     exceeds(&step, 2.0 * MAX_ERROR).then_some(step.value)
+}
+
+/// The rise within the first half of the parts, and within the second.
+fn half_slopes(runs: &[Vec<f64>]) -> [f64; 2] {
+    let early = pool(runs, |run| slope(&run[..run.len() / 2]).over(run.len() / 2));
+    let late = pool(runs, |run| slope(&run[run.len() / 2..]).over(run.len() / 2));
+    [early.value, late.value]
 }
 
 /// The mean of the runs' estimates. Its error comes from the noise within the runs or between them, whichever is
@@ -194,7 +233,7 @@ mod tests {
         let mut trends = Trends::default();
         for _ in 0..3 {
             let (bandwidth, deliveries) = (0..10).map(|tenth| part(f64::from(tenth), &mut random)).unzip();
-            trends.runs.push(Trend { bandwidth, deliveries, churn_memory_seconds: None });
+            trends.runs.push(Trend { bandwidth, deliveries, ..Trend::default() });
         }
         trends.problem().is_some()
     }

@@ -28,6 +28,8 @@ pub struct Samples {
     pub short_restarts: u64,
     /// Crashes without a latency, because some nodes didn't know yet that the node was up.
     pub early_crashes: u64,
+    /// Crashes without a latency, because all nodes considered the node dead beforehand.
+    pub already_dead_crashes: u64,
     /// The time in which false positives were counted, summed over the live nodes.
     pub observed_node_seconds: u64,
     /// The writes that have a convergence latency, or a lower bound for it.
@@ -47,6 +49,7 @@ impl Samples {
             (&mut self.crashes, run.metrics.count(metric::FAILURES)),
             (&mut self.short_restarts, run.details.outages.count(OutageOutcome::TooShort)),
             (&mut self.early_crashes, run.details.outages.count(OutageOutcome::TooEarly)),
+            (&mut self.already_dead_crashes, run.details.outages.count(OutageOutcome::AlreadyDead)),
             (&mut self.observed_node_seconds, run.details.observed_node_seconds),
             (&mut self.timed_writes, run.samples(metric::CONVERGENCE).total()),
             (&mut self.deliveries, run.samples(metric::DELIVERY).total()),

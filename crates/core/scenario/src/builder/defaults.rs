@@ -51,6 +51,11 @@ impl ScenarioBuilder {
         self.shortest_warm_up = Some(shortest);
     }
 
+    /// Declares that the command raises the write rate up to a limit, which takes much more work than the scenario.
+    pub const fn expect_saturation(&mut self) {
+        self.saturates = true;
+    }
+
     /// Whether a layer or a trace sets the warm-up.
     pub(super) fn sets_warm_up(&self) -> bool {
         self.get(key::WARM_UP.path).is_some() || self.trace().is_some_and(Trace::is_workload)

@@ -9,6 +9,7 @@ use toml::{Table, Value};
 use crate::{
     Case, DeclaredProtocol, ScenarioBuilder,
     builder::{key, matrix::axis::Axis, sizes::two_state_sizes_error},
+    case::fidelity,
     catalog,
     settings::{
         sizes,
@@ -34,6 +35,8 @@ pub struct Matrix {
     /// The settings that all cases share, before they were adapted to their subjects.
     shared: Table,
     layers: ScenarioBuilder,
+    /// See [`ScenarioBuilder::expect_saturation`].
+    saturates: bool,
 }
 
 impl ScenarioBuilder {
@@ -54,11 +57,17 @@ impl ScenarioBuilder {
         self.expanded_axes = std::mem::take(&mut self.axes);
         self.expanded_axes.sort_by_key(|axis| (axis.key == SYNC, axis.key == PROTOCOL, axis.key.clone()));
 
-        let mut matrix =
-            Matrix { cases: Vec::new(), points: Vec::new(), shared: Table::new(), layers: self.clone() };
+        let mut matrix = Matrix {
+            cases: Vec::new(),
+            points: Vec::new(),
+            shared: Table::new(),
+            layers: self.clone(),
+            saturates: false,
+        };
         for number in 0..self.combination_count()? {
             self.add_case(&mut matrix, number, &prepare)?;
         }
+        matrix.share_fidelity()?;
         Ok(matrix)
     }
 
@@ -167,7 +176,19 @@ impl Matrix {
     /// The maximum number of combinations.
     pub const MAX_CASES: usize = 1_000;
 
+    /// Makes `auto` stand for the same fidelity in all cases.
+    fn share_fidelity(&mut self) -> Result<(), Error> {
+        let is_open = |case: &Case| case.has_default_fidelity() && case.uses_quic();
+        let chosen =
+            fidelity::choose(&self.cases.iter().filter(|case| is_open(case)).collect_vec(), self.saturates);
+        for case in self.cases.iter_mut().filter(|case| is_open(case) && case.run.fidelity != chosen) {
+            *case = case.with_default_fidelity(chosen)?;
+        }
+        Ok(())
+    }
+
     fn resolve(&mut self, mut builder: ScenarioBuilder) -> Result<Case, Error> {
+        self.saturates = builder.saturates;
         let scenario = builder.settings()?;
         let mut table = scenario.to_table();
         if !builder.sets_warm_up() {

@@ -74,7 +74,7 @@ impl Case {
     }
 
     /// How many nodes have to fetch the whole state, because they join or restart.
-    fn empty_starts(&self) -> usize {
+    pub(super) fn empty_starts(&self) -> usize {
         let warm_nodes = if self.cluster.boot == Boot::Warm { self.cluster.nodes } else { 0 };
         let restarts = self.plan().faults.iter().filter(|fault| fault.restarts());
         let restarted: BTreeSet<_> = restarts.flat_map(|fault| &fault.nodes).collect();

@@ -1,6 +1,6 @@
 //! Detects non-default settings that have no effect, for the `settings-without-effect` warning.
 
-use rumormill_protocol::{Features, subject::History};
+use rumormill_protocol::Features;
 
 use crate::{
     Boot, Case, DeclaredProtocol, FaultKind, FaultSettings, HostState, Mode, Owners, PlannedFault,
@@ -140,9 +140,7 @@ pub fn is_used(case: &Case, path: &str) -> bool {
         }
         ("cluster", "seeds") => has_joins(case) || subject.membership.uses_seeds,
 
-        ("cluster", "keys_per_node" | "state_bytes") => {
-            has_state || writes && matches!(subject.state.history, Some(History::LastValues))
-        }
+        ("cluster", "keys_per_node" | "state_bytes") => has_state || writes && subject.keeps_last_values(),
         ("cluster", "constant_bytes" | "owners") => has_state,
         ("cluster", "value_bytes") => has_values || has_one_size && case.uses_write_bytes(),
         ("cluster", "age") => case.assumed_age().is_some(),

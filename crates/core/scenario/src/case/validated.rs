@@ -6,7 +6,7 @@ use rumormill_protocol::{Error, Features, NodeId};
 
 use crate::{
     FaultPlan, Fidelity, Mode, Scenario,
-    case::{rules, writers},
+    case::{fidelity, rules, writers},
 };
 
 /// Complete and validated settings, with everything that follows from them. It dereferences to its [`Scenario`] for
@@ -17,12 +17,13 @@ use crate::{
 ///     case.run.seed = 2;
 /// }
 /// ```
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug)]
 pub struct Case {
     scenario: Scenario,
     plan: FaultPlan,
     skipped: Features,
     mode: Mode,
+    has_default_fidelity: bool,
     writers: Vec<NodeId>,
 }
 
@@ -34,14 +35,24 @@ impl Case {
         let writers = writers::select(&scenario)?;
         let plan = FaultPlan::new(&scenario, writers::protected(&scenario, &writers))?;
 
-        let case = Self { scenario, plan, skipped, mode, writers };
+        let case = Self { scenario, plan, skipped, mode, has_default_fidelity: false, writers };
         rules::check_planned(&case)?;
 
         // The choice depends on the plan. Record it, so that saved runs and derived cases keep it.
         if mode.is_simulated() && case.run.fidelity == Fidelity::Auto {
-            return case.derive(|scenario| scenario.run.fidelity = case.auto_fidelity());
+            return case.with_default_fidelity(fidelity::choose(&[&case], false));
         }
         Ok(case)
+    }
+
+    /// Returns the case with what `auto` stands for.
+    pub(crate) fn with_default_fidelity(&self, fidelity: Fidelity) -> Result<Self, Error> {
+        Ok(Self { has_default_fidelity: true, ..self.derive(|scenario| scenario.run.fidelity = fidelity)? })
+    }
+
+    /// Whether the nodes are simulated at a fidelity that `auto` chose.
+    pub const fn has_default_fidelity(&self) -> bool {
+        self.has_default_fidelity
     }
 
     /// The nodes that this case ends with, under settings that have no faults or churn.
@@ -58,7 +69,10 @@ impl Case {
     pub fn derive(&self, change: impl FnOnce(&mut Scenario)) -> Result<Self, Error> {
         let mut scenario = self.scenario.clone();
         change(&mut scenario);
-        Self::new(scenario, self.skipped)
+        let keeps_fidelity = scenario.run.fidelity == self.run.fidelity;
+        let mut case = Self::new(scenario, self.skipped)?;
+        case.has_default_fidelity |= self.has_default_fidelity && keeps_fidelity;
+        Ok(case)
     }
 
     /// How the nodes run.
@@ -92,6 +106,13 @@ impl Case {
     /// in the same proportions.
     pub fn zone_of_nodes(&self) -> Vec<u8> {
         self.zone_of_first(self.total_nodes())
+    }
+}
+
+impl PartialEq for Case {
+    /// Compares the settings, whether they were set explicitly or not.
+    fn eq(&self, other: &Self) -> bool {
+        (&self.scenario, self.skipped) == (&other.scenario, other.skipped)
     }
 }
 

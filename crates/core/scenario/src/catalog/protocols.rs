@@ -239,7 +239,13 @@ impl DeclaredProtocol {
         }
 
         values.extend(preset.map(|preset| (PRESET.to_owned(), preset.name.into())));
-        Ok(ProtocolSettings { typed, values, explicit: node.clone(), subject })
+        Ok(ProtocolSettings {
+            typed,
+            values,
+            explicit: node.clone(),
+            footprint: self.declaration.footprint,
+            subject,
+        })
     }
 }
 

@@ -5,9 +5,10 @@ use std::time::Duration;
 use rumormill_protocol::{
     parse_duration,
     settings::{DAY, SYNC_INTERVAL},
+    subject::WarmUps,
 };
 
-use crate::{Scenario, TraceNode};
+use crate::{Phases, Scenario, TraceNode};
 
 /// How long to keep measuring after the last fault. Detection and catch-up usually take less than half of this.
 pub(crate) const RECOVERY: Duration = Duration::from_secs(30);
@@ -78,13 +79,22 @@ impl Scenario {
     /// The time from the start of the writes until traffic and stale reads are steady.
     pub fn time_until_steady(&self) -> Duration {
         let rate = self.workload.writes_per_second;
-        // Without writes, there is nothing to wait for.
-        if self.peak_writes_per_second() * self.phases.measure.as_secs_f64() < 0.5 || rate == 0.0 {
-            return Duration::ZERO;
-        }
-
-        let estimates = self.subjects().filter_map(|subject| subject.warm_up.writes.as_ref());
+        let has_writes =
+            self.peak_writes_per_second() * self.phases.measure.as_secs_f64() >= 0.5 && rate > 0.0;
+        let estimates = self.subjects().flat_map(|subject| {
+            let WarmUps { connections, writes, .. } = &subject.warm_up;
+            connections.iter().chain(writes.iter().filter(move |_| has_writes))
+        });
         estimates.map(|estimate| estimate.warm_up(self.cluster.nodes, rate)).max().unwrap_or_default()
+    }
+
+    /// Whether the warm-up is the default one, and lasts so long because nodes have connections to open.
+    pub fn warms_up_connections(&self) -> bool {
+        let mut estimates = self.subjects().filter_map(|subject| subject.warm_up.connections.as_ref());
+        estimates.any(|estimate| {
+            let needed = estimate.warm_up(self.cluster.nodes, self.workload.writes_per_second);
+            needed > Phases::default().warm_up && needed.min(Phases::MAX_AUTO_WARM_UP) == self.phases.warm_up
+        })
     }
 
     /// A generous estimate of one gossip round: the longest protocol interval of any node, a round trip, and

@@ -2,7 +2,9 @@
 
 use std::{any::Any, sync::Arc};
 
-use rumormill_protocol::{ClusterShape, NodeSetup, Settings, Subject, SubjectKind, settings::Syntax};
+use rumormill_protocol::{
+    ClusterShape, Footprint, NodeSetup, Settings, Subject, SubjectKind, settings::Syntax,
+};
 use schemars::{Schema, json_schema};
 use smart_default::SmartDefault;
 use toml::{Table, Value};
@@ -24,6 +26,9 @@ pub struct ProtocolSettings {
     pub(crate) values: Table,
     /// The `[node]` table as written, including other protocols' keys.
     pub(crate) explicit: Table,
+    /// See [`Declaration::footprint`](rumormill_protocol::Declaration::footprint).
+    #[default(_code = "|setup| Footprint::typical(&setup.cluster)")]
+    pub(crate) footprint: fn(&NodeSetup) -> Footprint,
     /// The code under test, with these settings.
     pub subject: Subject,
 }

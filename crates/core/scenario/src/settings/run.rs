@@ -53,8 +53,8 @@ choices! {
 choices! {
     /// The level of detail in a simulation.
     pub enum Fidelity {
-        /// Use `quic` for up to 200 nodes if congestion control matters, as it does with loss, slow links,
-        /// WAN latency, large writes or a single catch-up. Otherwise, use `message`.
+        /// Use `quic` where it changes a figure, as with limited links, partitions or large writes, unless a run of
+        /// over 200 nodes would then take more than about five CPU-minutes or 4 GB. Otherwise, use `message`.
         Auto = "auto",
         /// Simulate whole messages, and model the QUIC packets that would carry them.
         Message = "message",

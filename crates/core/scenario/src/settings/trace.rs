@@ -153,7 +153,7 @@ pub struct TraceWrite {
 }
 
 /// A value, which is never empty.
-#[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TraceValue {
     /// The trace has the value itself.
     Recorded(Value),

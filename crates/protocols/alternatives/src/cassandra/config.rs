@@ -71,7 +71,7 @@ impl Settings for CassandraSettings {
                     "The Cassandra model omits queries, hints, streaming and the pauses they cause. \
                      Byte counts apply to version 5.0 without TLS.",
                 ),
-                warning: None,
+                ..Notes::default()
             },
             ..Subject::default()
         }

@@ -89,6 +89,11 @@ pub struct MemberlistSettings {
     #[default(Duration::from_secs(30))]
     #[serde(with = "Interval")]
     pub push_pull_interval: Duration,
+    /// The deadline of a dial, and then of the exchange (`TCPTimeout`). It is not a key, so only a preset changes it.
+    #[default(Duration::from_secs(10))]
+    #[serde(deserialize_with = "Interval::deserialize", skip_serializing)]
+    #[schemars(skip)]
+    pub tcp_timeout: Duration,
     /// Whether to run Serf on top of memberlist, as Consul and Nomad do. Serf adds user events and
     /// join and leave intents, and changes the defaults to `coordinates = "on"` and
     /// `reconnect_interval = "30s"`.
@@ -181,7 +186,8 @@ impl Settings for MemberlistSettings {
                 probe_interval = '5s'
                 probe_timeout = '3s'
                 suspicion_mult = 6
-                push_pull_interval = '60s'",
+                push_pull_interval = '60s'
+                tcp_timeout = '30s'",
         },
         Preset {
             name: "local",
@@ -193,7 +199,8 @@ impl Settings for MemberlistSettings {
                 indirect_checks = 1
                 retransmit_mult = 2
                 suspicion_mult = 3
-                push_pull_interval = '15s'",
+                push_pull_interval = '15s'
+                tcp_timeout = '1s'",
         },
         Preset {
             name: "serf",
@@ -220,7 +227,8 @@ impl Settings for MemberlistSettings {
                 probe_interval = '5s'
                 probe_timeout = '3s'
                 suspicion_mult = 6
-                push_pull_interval = '60s'",
+                push_pull_interval = '60s'
+                tcp_timeout = '30s'",
         },
     ];
 
@@ -274,16 +282,27 @@ impl Settings for MemberlistSettings {
             gossip: Gossip {
                 interval: self.gossip_interval,
                 fanout: Some(self.gossip_nodes),
+                full_sync_interval: (!self.serf).then_some(self.push_pull_interval),
+                full_sync_scale: Some(push_pull_scale),
                 ..Gossip::default()
             },
             state: State {
                 writes_are_events: true,
-                history: Some(History::Log(Arc::new(self.clone()))),
+                history: Some(if self.serf {
+                    History::Log(Arc::new(self.clone()))
+                } else {
+                    History::LastValues
+                }),
                 write_bytes_max: Some(write_bytes_max),
                 write_limit_reason,
                 ..State::default()
             },
-            notes: Notes { model_of: Some(model_of), warning, ..Notes::default() },
+            notes: Notes {
+                model_of: Some(model_of),
+                writes_revised_in: (!self.serf).then_some(2),
+                warning,
+                ..Notes::default()
+            },
             ..Subject::default()
         }
     }
@@ -291,11 +310,7 @@ impl Settings for MemberlistSettings {
 
 impl WriteLog for MemberlistSettings {
     fn capacity(&self, writers: usize, writes_per_second: f64, burst_writes: f64) -> usize {
-        if self.serf {
-            serf::buffered_events(self, writers, writes_per_second, burst_writes)
-        } else {
-            user_message::MAX_RECENT
-        }
+        serf::buffered_events(self, writers, writes_per_second, burst_writes)
     }
 
     fn exchange_interval(&self, nodes: usize) -> Duration {
@@ -306,10 +321,13 @@ impl WriteLog for MemberlistSettings {
 impl MemberlistSettings {
     /// The push/pull interval, scaled for a cluster of `nodes` members.
     pub fn scaled_push_pull_interval(&self, nodes: usize) -> Duration {
-        const SCALED_FROM: f64 = 32.0;
-        let doublings = (nodes.max(1) as f64 / SCALED_FROM).log2().ceil().max(0.0);
-        self.push_pull_interval * (doublings as u32 + 1)
+        self.push_pull_interval * push_pull_scale(nodes)
     }
+}
+
+fn push_pull_scale(nodes: usize) -> u32 {
+    const SCALED_FROM: f64 = 32.0;
+    (nodes.max(1) as f64 / SCALED_FROM).log2().ceil().max(0.0) as u32 + 1
 }
 
 /// Configuration for a [`Memberlist`](super::Memberlist) node.

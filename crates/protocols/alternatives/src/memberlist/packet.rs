@@ -104,20 +104,16 @@ impl MemberlistPacket {
             return MessageSizes { payload: plain_bytes, compressed: plain_bytes };
         }
 
-        let encoding = self.format.encoding;
-        let (plain_bytes, compressed_bytes) = match &*self.messages {
-            [MemberlistMessage::PushPull(state)]
-                if state.members.len() >= table_size::min_estimated_members(encoding.tags) =>
-            {
-                let plain_bytes = length(|out| self.put_plain(out));
-                (plain_bytes, table_size::compressed_bytes(state, plain_bytes, encoding))
-            }
-            _ => {
+        let estimate = match &*self.messages {
+            [MemberlistMessage::PushPull(state)] => table_size::estimate(state, self.format.encoding),
+            _ => None,
+        };
+        let MessageSizes { payload: plain_bytes, compressed: compressed_bytes } =
+            estimate.unwrap_or_else(|| {
                 let mut plain = Vec::new();
                 self.put_plain(&mut plain);
-                (plain.len(), cached_compressed_bytes(plain))
-            }
-        };
+                MessageSizes { payload: plain.len(), compressed: cached_compressed_bytes(plain) }
+            });
 
         let wrapped_bytes = compressed_bytes + length(|out| put_compressed_header(out, compressed_bytes));
         let compressed = if self.is_on_stream() { wrapped_bytes } else { wrapped_bytes.min(plain_bytes) };
@@ -200,7 +196,7 @@ impl Wire for MemberlistPacket {
 
     /// Exact, except for the compressed size of tables with at least 768 members (144 with Consul's or
     /// Nomad's tags). That estimate is within 3%, or 6% without Serf, and 10% if all members have
-    /// restarted.
+    /// restarted. The values of more than 4,096 keys are extrapolated from that many.
     fn sizes(&self) -> MessageSizes {
         let body = self.body_sizes();
         let header_bytes = self.header_bytes();

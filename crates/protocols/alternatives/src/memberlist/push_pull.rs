@@ -205,7 +205,7 @@ impl Memberlist {
         let user = if self.config.serf {
             UserState::Serf(self.serf.state())
         } else {
-            UserState::Application(self.user_messages.recent())
+            UserState::Application(self.user_messages.state())
         };
         let state = PushPull { joins, members: self.table.list(), user };
         self.send(
@@ -260,7 +260,7 @@ impl Memberlist {
                     self.handle_event(Arc::clone(event), false);
                 }
             }
-            UserState::Application(writes) => self.merge_recent_writes(writes),
+            UserState::Application(writes) => self.merge_values(writes),
         }
 
         if purpose == Some(PushPullPurpose::Join) {

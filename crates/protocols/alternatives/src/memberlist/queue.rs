@@ -2,20 +2,21 @@
 
 use std::{cmp::Reverse, collections::BTreeMap};
 
-use rumormill_protocol::NodeId;
+use rumormill_protocol::{Key, NodeId};
+use smart_default::SmartDefault;
 
 use super::message::MemberlistMessage;
 
-/// Hard cap on queued writes and intents. Membership updates are already limited to one per member.
+/// Hard cap on queued writes and intents. Membership updates and values are already limited to one per subject.
 const MAX_QUEUE: usize = 65_536;
 
 /// Messages awaiting gossip, each sent a limited number of times. The least-transmitted go first, with
 /// ties going to longer and then newer messages.
-#[derive(Debug, Default)]
-pub(super) struct Queue {
+#[derive(Debug, SmartDefault)]
+pub(super) struct Queue<S = NodeId> {
     waiting: BTreeMap<Priority, MemberlistMessage>,
-    /// The key in `waiting` of each member's update.
-    named: BTreeMap<NodeId, Priority>,
+    /// The key in `waiting` of each subject's message.
+    named: BTreeMap<S, Priority>,
     serial: u32,
 }
 
@@ -31,7 +32,7 @@ pub(super) fn transmissions(retransmit_mult: usize, nodes: usize) -> usize {
     retransmit_mult * ((nodes + 1) as f64).log10().ceil() as usize
 }
 
-impl Queue {
+impl<S: Subject> Queue<S> {
     pub(super) fn is_empty(&self) -> bool {
         self.waiting.is_empty()
     }
@@ -59,7 +60,7 @@ impl Queue {
     }
 
     /// Queues a message of `bytes` bytes, replacing any earlier one with the same `subject`.
-    pub(super) fn push(&mut self, subject: Option<NodeId>, message: MemberlistMessage, bytes: usize) {
+    pub(super) fn push(&mut self, subject: Option<S>, message: MemberlistMessage, bytes: usize) {
         if self.waiting.len() >= MAX_QUEUE && subject.is_none() {
             self.waiting.pop_last();
         }
@@ -103,8 +104,7 @@ impl Queue {
 
         // Requeue only now, so that no message goes into the same packet twice.
         for (priority, message) in requeue {
-            let subject =
-                message_subject(&message).filter(|subject| self.named.get(subject) == Some(&priority));
+            let subject = S::of(&message).filter(|subject| self.named.get(subject) == Some(&priority));
             let next = Priority { sent: priority.sent + 1, ..priority };
             if usize::from(next.sent) >= transmissions {
                 if let Some(subject) = subject {
@@ -122,12 +122,29 @@ impl Queue {
     }
 }
 
-/// The member that a membership update is about.
-const fn message_subject(message: &MemberlistMessage) -> Option<NodeId> {
-    match message {
-        MemberlistMessage::Alive { node, .. } => Some(node.id()),
-        MemberlistMessage::Suspect(accusation) | MemberlistMessage::Dead(accusation) => Some(accusation.node),
-        _ => None,
+/// What a message is about. A later one about the same makes it obsolete.
+pub(super) trait Subject: Ord + Sized {
+    fn of(message: &MemberlistMessage) -> Option<Self>;
+}
+
+/// A member.
+impl Subject for NodeId {
+    fn of(message: &MemberlistMessage) -> Option<Self> {
+        match message {
+            MemberlistMessage::Alive { node, .. } => Some(node.id()),
+            MemberlistMessage::Suspect(accusation) | MemberlistMessage::Dead(accusation) => {
+                Some(accusation.node)
+            }
+            _ => None,
+        }
+    }
+}
+
+/// A writer's key.
+impl Subject for (NodeId, Key) {
+    fn of(message: &MemberlistMessage) -> Option<Self> {
+        let MemberlistMessage::User(write) = message else { return None };
+        Some(write.owned_key())
     }
 }
 

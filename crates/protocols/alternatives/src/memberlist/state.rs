@@ -19,7 +19,7 @@ use super::{
         read_bool, read_field, read_map, read_number, read_str, read_u32,
     },
     names::{put_name, read_name},
-    user_message::RecentWrites,
+    user_message::LatestValues,
 };
 
 /// Number of Lamport times in Serf's event buffer, which is used for deduplication and in push/pulls.
@@ -41,7 +41,7 @@ pub(super) struct PushPull {
 pub(super) enum UserState {
     Serf(SerfState),
     /// The writes of an application that doesn't use Serf.
-    Application(RecentWrites),
+    Application(LatestValues),
 }
 
 /// Serf's clocks and recent events. Its intents are stored in [`PushPull::members`].
@@ -67,7 +67,7 @@ impl PushPull {
             let clock = members.len() as u64 + 1;
             UserState::Serf(SerfState { clock, event_clock: 1, events: Vec::new() })
         } else {
-            UserState::Application(RecentWrites::default())
+            UserState::Application(LatestValues::default())
         };
         Self { joins: false, members, user }
     }
@@ -75,7 +75,7 @@ impl PushPull {
     pub(super) fn has_writes(&self) -> bool {
         match &self.user {
             UserState::Serf(serf) => !serf.events.is_empty(),
-            UserState::Application(writes) => !writes.is_empty(),
+            UserState::Application(writes) => writes.key_count() > 0,
         }
     }
 
@@ -96,7 +96,7 @@ impl PushPull {
     fn put_user(&self, out: &mut impl Sink, names: &str) {
         match &self.user {
             UserState::Serf(serf) => self.put_serf(out, serf, names),
-            UserState::Application(writes) => writes.put(out),
+            UserState::Application(writes) => writes.put_first(writes.key_count(), out),
         }
     }
 
@@ -158,7 +158,7 @@ impl PushPull {
             [SERF_PUSH_PULL, serf @ ..] => {
                 UserState::Serf(SerfState::read(&mut Reader::new(serf), &mut members, encoding.names)?)
             }
-            program => UserState::Application(RecentWrites::read(Reader::new(program))?),
+            program => UserState::Application(LatestValues::read(Reader::new(program))?),
         };
         Ok(Self { joins, members, user })
     }

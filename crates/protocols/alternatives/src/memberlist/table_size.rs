@@ -6,13 +6,13 @@
 
 use std::{collections::BTreeMap, sync::Mutex};
 
-use rumormill_protocol::seeded_rng;
+use rumormill_protocol::{MessageSizes, length, seeded_rng};
 
 use super::{
     config::Tags,
     identity::Encoding,
     lzw,
-    state::{ListedMember, PushPull},
+    state::{ListedMember, PushPull, UserState},
     table::MemberlistTable,
 };
 
@@ -32,9 +32,40 @@ pub(super) const fn min_estimated_members(tags: Tags) -> usize {
 /// The ratio barely changes beyond this size, because LZW resets its dictionary about every 20 kB.
 const MAX_TYPICAL_MEMBERS: usize = 2_048;
 
+/// The most values of an application that are compressed for one push/pull.
+const SAMPLE_VALUES: usize = 4_096;
+
+/// The sizes of a push/pull before and after compression, or `None` if it is small enough to compress in full.
+pub(super) fn estimate(state: &PushPull, encoding: Encoding) -> Option<MessageSizes> {
+    if let UserState::Application(values) = &state.user
+        && values.key_count() > SAMPLE_VALUES
+    {
+        let mut sample = Vec::new();
+        values.put_first(SAMPLE_VALUES, &mut sample);
+        let table = PushPull::from_members(state.members.clone(), false);
+        let table = estimate(&table, encoding).unwrap_or_else(|| exact(&table, encoding));
+        let extrapolate = |bytes: usize| bytes * values.key_count() / SAMPLE_VALUES;
+        return Some(MessageSizes {
+            payload: table.payload + extrapolate(sample.len()),
+            compressed: table.compressed + extrapolate(lzw::compressed_bytes(&sample)),
+        });
+    }
+
+    (state.members.len() >= min_estimated_members(encoding.tags)).then(|| {
+        let payload = length(|out| state.put(out, encoding));
+        MessageSizes { payload, compressed: compressed_bytes(state, payload, encoding) }
+    })
+}
+
+fn exact(state: &PushPull, encoding: Encoding) -> MessageSizes {
+    let mut plain = Vec::new();
+    state.put(&mut plain, encoding);
+    MessageSizes { payload: plain.len(), compressed: lzw::compressed_bytes(&plain) }
+}
+
 /// Estimates the compressed size of a state that has `plain_bytes` before compression, and at least
 /// [`min_estimated_members`] members.
-pub(super) fn compressed_bytes(state: &PushPull, plain_bytes: usize, encoding: Encoding) -> usize {
+fn compressed_bytes(state: &PushPull, plain_bytes: usize, encoding: Encoding) -> usize {
     let ratio = ratio(&state.members[..sample_members(encoding.tags)], encoding)
         * gain(state.members.len(), encoding);
     if !state.has_writes() {
@@ -75,9 +106,8 @@ fn gain(members: usize, encoding: Encoding) -> f64 {
 
 /// The compression ratio of a table with these members, without writes.
 fn ratio(members: &[ListedMember], encoding: Encoding) -> f64 {
-    let mut plain = Vec::new();
-    PushPull::from_members(members.to_vec(), encoding.serf).put(&mut plain, encoding);
-    lzw::compressed_bytes(&plain) as f64 / plain.len() as f64
+    let sizes = exact(&PushPull::from_members(members.to_vec(), encoding.serf), encoding);
+    sizes.compressed as f64 / sizes.payload as f64
 }
 
 #[cfg(test)]

@@ -1,13 +1,11 @@
-//! Writes without Serf, modeled on Alertmanager: they are gossiped as user messages, stored, and
-//! included in every push/pull.
+//! Writes without Serf, modeled on Alertmanager: they are gossiped as user messages, and every push/pull has the
+//! latest value of each key.
 
-use std::{
-    collections::{BTreeMap, VecDeque},
-    sync::Arc,
-};
+use std::{collections::BTreeMap, sync::Arc};
 
+use itertools::{EitherOrBoth, Itertools};
 use rumormill_protocol::{
-    DecodeError, Dot, Entry, Event, NodeId, Reader, Sink, Value, length, put_bytes, put_varint,
+    DecodeError, Dot, Entry, Event, Key, NodeId, Reader, Sink, Value, length, put_bytes, put_varint,
 };
 
 use super::{
@@ -16,11 +14,7 @@ use super::{
     message::{MemberlistMessage, read_write_name, write_name},
     queue::Queue,
 };
-use crate::{member_table::MAX_MEMBERS, writer_version::SeenCounters};
-
-/// Limits on the writes in a push/pull. The oldest are dropped first.
-pub(super) const MAX_RECENT: usize = 4_096;
-const MAX_RECENT_BYTES: usize = 16 << 20;
+use crate::member_table::MAX_MEMBERS;
 
 /// Protobuf tags for the length-delimited fields of Alertmanager's `Part`.
 const KEY: u8 = (1 << 3) | 2;
@@ -39,25 +33,38 @@ pub(super) const FIRST_BYTE: u8 = KEY;
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct UserMessage {
     dot: Dot,
-    key: Box<str>,
+    key: Key,
+    /// The key with its prefix.
+    name: Box<str>,
     data: Value,
 }
 
 impl UserMessage {
-    fn new(dot: Dot, key: &str, data: Value) -> Self {
-        Self { dot, key: write_name(dot, key), data }
+    fn new(dot: Dot, key: Key, data: Value) -> Self {
+        Self { dot, name: write_name(dot, &key), key, data }
     }
 
     pub(super) fn put(&self, out: &mut impl Sink) {
         out.put(&[KEY]);
-        put_bytes(out, self.key.as_bytes());
+        put_bytes(out, self.name.as_bytes());
         out.put(&[DATA]);
         put_bytes(out, &self.data);
     }
 
     pub(super) fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let (dot, key) = read_write_name(read_field(reader, KEY)?)?;
-        Ok(Self { dot, key, data: read_field(reader, DATA)?.into() })
+        let (dot, name) = read_write_name(read_field(reader, KEY)?)?;
+        let key = name.splitn(3, '.').last().unwrap_or_default().into();
+        Ok(Self { dot, key, name, data: read_field(reader, DATA)?.into() })
+    }
+
+    pub(super) fn owned_key(&self) -> (NodeId, Key) {
+        (self.dot.writer, self.key.clone())
+    }
+
+    fn put_part(&self, out: &mut impl Sink) {
+        out.put(&[PART]);
+        put_varint(out, length(|out| self.put(out)) as u64);
+        self.put(out);
     }
 }
 
@@ -68,32 +75,33 @@ fn read_field<'a>(reader: &mut Reader<'a>, field: u8) -> Result<&'a [u8], Decode
     }
 }
 
-/// The application state in a push/pull: the latest writes, oldest first.
+/// The application state in a push/pull: the latest value of each key. Both lists are sorted by writer and key.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(super) struct RecentWrites {
-    /// Those from before the boot, which all nodes share. They only fill the space that `messages` leaves.
+pub(super) struct LatestValues {
+    /// Those from before the boot, which all nodes share.
     past: Arc<[Entry]>,
+    /// Later ones, which replace those.
     messages: Vec<Arc<UserMessage>>,
+    key_count: usize,
 }
 
-impl RecentWrites {
-    pub(super) fn is_empty(&self) -> bool {
-        self.past.is_empty() && self.messages.is_empty()
+impl LatestValues {
+    pub(super) const fn key_count(&self) -> usize {
+        self.key_count
     }
 
-    pub(super) fn put(&self, out: &mut impl Sink) {
-        let mut put_part = |message: &UserMessage| {
-            out.put(&[PART]);
-            put_varint(out, length(|out| message.put(out)) as u64);
-            message.put(out);
-        };
-
-        let evicted = (self.past.len() + self.messages.len()).saturating_sub(MAX_RECENT);
-        for Entry { dot, key, value, .. } in self.past.iter().skip(evicted) {
-            put_part(&UserMessage::new(*dot, key, Arc::clone(value)));
-        }
-        for message in &self.messages {
-            put_part(message);
+    /// Writes up to `count` values.
+    pub(super) fn put_first(&self, count: usize, out: &mut impl Sink) {
+        let keys = self.past.iter().merge_join_by(&self.messages, |past, message| {
+            (past.dot.writer, &past.key).cmp(&(message.dot.writer, &message.key))
+        });
+        for values in keys.take(count) {
+            match values {
+                EitherOrBoth::Left(Entry { dot, key, value, .. }) => {
+                    UserMessage::new(*dot, key.clone(), Arc::clone(value)).put_part(out);
+                }
+                EitherOrBoth::Both(_, message) | EitherOrBoth::Right(message) => message.put_part(out),
+            }
         }
     }
 
@@ -104,7 +112,7 @@ impl RecentWrites {
             messages.push(Arc::new(UserMessage::read(&mut part)?));
             part.finish()?;
         }
-        Ok(Self { past: Arc::default(), messages })
+        Ok(Self { past: Arc::default(), key_count: messages.len(), messages })
     }
 }
 
@@ -117,33 +125,37 @@ pub(super) const fn write_bytes_max(config: &MemberlistSettings) -> usize {
 /// A node's store of writes.
 #[derive(Debug, Default)]
 pub(super) struct UserMessages {
-    /// Writes awaiting gossip.
-    pub(super) queue: Queue,
-    known: BTreeMap<NodeId, SeenCounters>,
-    /// The writes from before the boot.
-    pub(super) past: Arc<[Entry]>,
-    /// The newest writes since then, oldest first.
-    recent: VecDeque<Arc<UserMessage>>,
-    recent_bytes: usize,
+    /// Writes awaiting gossip. As in dskit and NetworkDB, a write replaces an earlier one to its key.
+    pub(super) queue: Queue<(NodeId, Key)>,
+    /// The values from before the boot, sorted by writer and key.
+    past: Arc<[Entry]>,
+    /// The latest write to each key since then.
+    latest: BTreeMap<(NodeId, Key), Arc<UserMessage>>,
 }
 
 impl UserMessages {
-    /// The state for a push/pull.
-    pub(super) fn recent(&self) -> RecentWrites {
-        RecentWrites { past: Arc::clone(&self.past), messages: self.recent.iter().map(Arc::clone).collect() }
+    pub(super) fn load(&mut self, past: &Arc<[Entry]>) {
+        self.past = Arc::clone(past);
     }
 
-    /// Stores a write. Returns whether it is new.
+    /// The state for a push/pull.
+    pub(super) fn state(&self) -> LatestValues {
+        let is_new = |(writer, key): &&(NodeId, Key)| {
+            self.past.binary_search_by_key(&(*writer, key), |past| (past.dot.writer, &past.key)).is_err()
+        };
+        LatestValues {
+            past: Arc::clone(&self.past),
+            messages: self.latest.values().map(Arc::clone).collect(),
+            key_count: self.past.len() + self.latest.keys().filter(is_new).count(),
+        }
+    }
+
+    /// Stores a write, unless the node has it or a later one to its key. Returns whether it did.
     fn insert(&mut self, message: &Arc<UserMessage>) -> bool {
-        let Dot { writer, counter } = message.dot;
-        let known = self.known.entry(writer).or_insert(SeenCounters::new(0));
-        let is_new = known.insert(counter);
+        let key = message.owned_key();
+        let is_new = self.latest.get(&key).is_none_or(|held| held.dot < message.dot);
         if is_new {
-            self.recent_bytes += message.data.len();
-            self.recent.push_back(Arc::clone(message));
-            while self.recent.len() > MAX_RECENT || self.recent_bytes > MAX_RECENT_BYTES {
-                self.recent_bytes -= self.recent.pop_front().map_or(0, |oldest| oldest.data.len());
-            }
+            self.latest.insert(key, Arc::clone(message));
         }
         is_new
     }
@@ -152,22 +164,22 @@ impl UserMessages {
 impl Memberlist {
     /// Sends a write as a user message. Returns false if it does not fit into a packet.
     pub(super) fn send_user_message(&mut self, dot: Dot, key: &str, value: Value) -> bool {
-        let content = Arc::new(UserMessage::new(dot, key, value));
+        let content = Arc::new(UserMessage::new(dot, key.into(), value));
         let message = MemberlistMessage::User(Arc::clone(&content));
         let bytes = message.length(self.encoding());
         let fits = bytes <= message_bytes_max(&self.config);
         if fits {
             self.user_messages.insert(&content);
-            self.user_messages.queue.push(None, message, bytes);
+            self.user_messages.queue.push(Some(content.owned_key()), message, bytes);
         }
         fits
     }
 
-    pub(super) fn merge_recent_writes(&mut self, state: &RecentWrites) {
+    pub(super) fn merge_values(&mut self, state: &LatestValues) {
         if self.user_messages.past.is_empty() {
-            self.user_messages.past = Arc::clone(&state.past);
+            self.user_messages.load(&state.past);
         }
-        self.writes_received += state.past.len().min(MAX_RECENT.saturating_sub(state.messages.len())) as u64;
+        self.writes_received += (state.key_count - state.messages.len()) as u64;
         for message in &state.messages {
             self.handle_user_message(Arc::clone(message), false);
         }
@@ -186,9 +198,10 @@ impl Memberlist {
             self.out.emit(Event::Received(dot));
         }
         if is_gossip {
+            let key = content.owned_key();
             let message = MemberlistMessage::User(content);
             let bytes = message.length(self.encoding());
-            self.user_messages.queue.push(None, message, bytes);
+            self.user_messages.queue.push(Some(key), message, bytes);
         }
     }
 }
@@ -207,7 +220,7 @@ mod tests {
         let dot = Dot { writer, counter: generation_base_counter(9) + 100_000 };
         for (encrypt, payload) in [(false, 1_395), (true, 1_395 - 29)] {
             let config = MemberlistSettings { encrypt, ..MemberlistSettings::default() };
-            let message = UserMessage::new(dot, "~h65535", vec![7; write_bytes_max(&config)].into());
+            let message = UserMessage::new(dot, "~h65535".into(), vec![7; write_bytes_max(&config)].into());
             assert_eq!(length(|out| message.put(out)), payload);
         }
     }
@@ -216,12 +229,17 @@ mod tests {
     fn application_state_round_trips() {
         let message = |counter| {
             let dot = Dot { writer: NodeId(17), counter };
-            Arc::new(UserMessage::new(dot, "key", vec![7; 200 * counter as usize].into()))
+            Arc::new(UserMessage::new(
+                dot,
+                format!("ke{counter}").into(),
+                vec![7; 200 * counter as usize].into(),
+            ))
         };
-        let recent = RecentWrites { messages: vec![message(1), message(2)], ..RecentWrites::default() };
+        let values =
+            LatestValues { messages: vec![message(1), message(2)], key_count: 2, past: Arc::default() };
         let mut state = Vec::new();
-        recent.put(&mut state);
-        assert_eq!(RecentWrites::read(Reader::new(&state)), Ok(recent));
+        values.put_first(2, &mut state);
+        assert_eq!(LatestValues::read(Reader::new(&state)), Ok(values));
         let encoding = Encoding { serf: false, ..Encoding::PLAIN };
         assert_eq!(MemberlistMessage::User(message(1)).length(encoding), 1 + 2 + 8 + 3 + 200);
     }

@@ -43,9 +43,9 @@ impl CatchUp {
         }
     }
 
-    /// Whether the log contains writes at or after `position` that we fetched when we joined.
-    pub(crate) const fn has_bootstrap_from(&self, position: u64) -> bool {
-        position < self.bootstrap_end
+    /// The log position after the writes that we fetched when we joined.
+    pub(crate) const fn bootstrap_end(&self) -> u64 {
+        self.bootstrap_end
     }
 
     /// Whether the log contains repaired writes at or after `position`.

@@ -256,7 +256,7 @@ impl DeltaTree {
         let is_catching_up = replica.catch_up.has_repairs_from(unsent.start)
             && (cx.is_healing() || unsent.end - unsent.start >= ANNOUNCE_BATCH);
         // The rest of the cluster already has the state that a joining node fetches.
-        let is_old = replica.catch_up.has_bootstrap_from(unsent.start);
+        let is_old = unsent.start < replica.catch_up.bootstrap_end();
         // Values for an unreachable peer would sit in the stream, and arrive after it has caught up.
         let pushes = self.role(peer).is_eager(cx, peer) && !cx.members.state(peer).is_suspect_or_dead();
 

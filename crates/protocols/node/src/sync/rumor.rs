@@ -40,11 +40,7 @@ impl Strategy for Rumor {
     }
 
     fn hello_exchanged(&mut self, replica: &mut Replica, cx: &mut Context, hello_outcome: HelloOutcome) {
-        replica.reset_cursor(
-            cx,
-            hello_outcome,
-            self.recent.first_position_since(recent_since(cx), replica.log_end()),
-        );
+        replica.reset_cursor(cx, hello_outcome, self.first_rumor(replica, cx));
         if replica.take_sync_pending(hello_outcome.peer) {
             push(replica, cx, hello_outcome.peer);
         }
@@ -55,13 +51,13 @@ impl Strategy for Rumor {
     }
 
     fn write_logged(&mut self, _: &Replica, cx: &mut Context) {
-        self.rounds_left = rounds_per_write(cx);
+        self.rounds_left = rounds_per_write(&cx.config, cx.members.count());
         cx.schedule_gossip(cx.now);
     }
 
     fn piggyback(&mut self, replica: &mut Replica, cx: &mut Context, peer: NodeId) {
         // The peer has the older writes from other nodes.
-        replica.skip_to(peer, self.recent.first_position_since(recent_since(cx), replica.log_end()));
+        replica.skip_to(peer, self.first_rumor(replica, cx));
         push(replica, cx, peer);
     }
 
@@ -76,6 +72,15 @@ impl Strategy for Rumor {
     }
 }
 
+impl Rumor {
+    /// The log position of the oldest write to gossip. The state that a node fetches when it joins is no news.
+    fn first_rumor(&self, replica: &Replica, cx: &Context) -> u64 {
+        self.recent
+            .first_position_since(recent_since(cx), replica.log_end())
+            .max(replica.catch_up.bootstrap_end())
+    }
+}
+
 /// Sends a peer the writes after its cursor, now or after the next Hello.
 fn push(replica: &mut Replica, cx: &mut Context, peer: NodeId) {
     if !cx.links.has_exchanged_hello(peer) {
@@ -86,12 +91,12 @@ fn push(replica: &mut Replica, cx: &mut Context, peer: NodeId) {
 }
 
 /// Enough rounds to send a write as often as a membership update.
-fn rounds_per_write(cx: &Context) -> usize {
-    cx.config.retransmissions(cx.members.count()).div_ceil(cx.config.gossip_fanout.max(1))
+pub(super) fn rounds_per_write(config: &Config, members: usize) -> usize {
+    config.retransmissions(members).div_ceil(config.gossip_fanout.max(1))
 }
 
 fn recent_since(cx: &Context) -> Time {
-    rounds_ago(cx, rounds_per_write(cx))
+    rounds_ago(cx, rounds_per_write(&cx.config, cx.members.count()))
 }
 
 fn cost(config: &Config, _: &ClusterShape) -> CostEstimate {

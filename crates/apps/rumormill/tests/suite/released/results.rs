@@ -134,7 +134,7 @@ fn report_prints_each_result_and_exports_the_same_figures() {
     }
 }
 
-/// Checks that `diff` reaches a verdict on every row. Which one depends on today's figures.
+/// Checks that `diff` reaches a verdict on every row, unless a model has changed. Which one depends on today's figures.
 #[track_caller]
 fn assert_comparable(dir: &Path, frozen: &Frozen) {
     // A single run needs a threshold.
@@ -142,6 +142,14 @@ fn assert_comparable(dir: &Path, frozen: &Frozen) {
         !frozen.summary.is_load_test() && frozen.summary.runs.len() == frozen.summary.rows.len();
     let threshold = if has_one_run { "--threshold bandwidth<=+10%" } else { "" };
     let printed = raw_command(dir, &format!("diff old new --json {threshold}")).output().expect("it runs");
+    if frozen.path.ends_with("0.1.0/baseline.json") {
+        let reasons = &Json::parse(&printed.stdout)["reasons"];
+        assert!(
+            reasons.items().len() == 1 && reasons[0] == "the memberlist model changed in method 2",
+            "{reasons}"
+        );
+        return;
+    }
     assert!(matches!(printed.status.code(), Some(0 | 1)), "{}: {printed:?}", frozen.path.display());
 
     let diff = &Json::parse(&printed.stdout)["diff"];

@@ -34,6 +34,11 @@ impl WriterVersions {
         self.groups.len() <= 1
     }
 
+    /// The version of a live node.
+    pub(super) fn of(&self, node: NodeId) -> u64 {
+        self.groups.iter().rfind(|group| group.nodes.contains(node)).map_or(0, |group| group.version)
+    }
+
     /// Whether `node` has `version` or a newer one.
     pub(super) fn has(&self, node: NodeId, version: u64) -> bool {
         self.groups[self.position(version)..].iter().any(|group| group.nodes.contains(node))

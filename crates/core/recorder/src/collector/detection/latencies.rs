@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use rumormill_protocol::{NodeId, Time};
+use rumormill_protocol::{NodeId, NodeSet, Time};
 use rumormill_results::{CensoredHistogram, Run, metric};
 
 const NEVER: Time = Time(u64::MAX);
@@ -12,7 +12,11 @@ const NEVER: Time = Time(u64::MAX);
 pub(super) struct Crash {
     pub(super) at: Time,
     pub(super) suspected_at: Option<Time>,
-    /// When each observer first declared the node dead, or [`NEVER`].
+    /// Whether some node suspected it or considered it dead before it crashed.
+    pub(super) was_suspected: bool,
+    /// The nodes that considered it dead before it crashed.
+    pub(super) already_dead_for: NodeSet,
+    /// When each other observer first declared the node dead, or [`NEVER`].
     declared_dead_at: Vec<Time>,
     /// Whether an observer did not consider the crashed node dead at the end.
     pub(super) is_missed: bool,
@@ -24,6 +28,9 @@ impl Crash {
     }
 
     pub(super) fn record_declaration(&mut self, observer: NodeId, at: Time) {
+        if self.already_dead_for.contains(observer) {
+            return;
+        }
         if self.declared_dead_at.len() <= observer.index() {
             self.declared_dead_at.resize(observer.index() + 1, NEVER);
         }
@@ -32,7 +39,16 @@ impl Crash {
     }
 
     pub(super) fn is_declared_by(&self, observer: NodeId) -> bool {
-        self.declared_dead_at.get(observer.index()).is_some_and(|&at| at != NEVER)
+        self.already_dead_for.contains(observer)
+            || self.declared_dead_at.get(observer.index()).is_some_and(|&at| at != NEVER)
+    }
+
+    /// Whether no observer had anything left to notice, given how many are still awaited.
+    pub(super) fn was_dead_for_all(&self, awaited: usize) -> bool {
+        self.already_dead_for.count() > 0
+            && awaited == 0
+            && !self.is_missed
+            && self.declarations().next().is_none()
     }
 
     /// The observers that have declared the crashed node dead, and when.
@@ -61,12 +77,14 @@ impl DetectionLatencies {
     pub(super) fn add(&mut self, crash: &Crash, awaited: usize, waited: Duration) {
         let first_dead_at = crash.declarations().map(|(_, at)| at).min();
         match crash.suspected_at {
+            _ if crash.was_suspected => {}
             Some(at) => self.first_suspect.record_observed(at - crash.at),
             None if first_dead_at.is_none() && awaited > 0 => self.first_suspect.record_censored(waited),
             // Some detectors declare nodes dead without suspecting them first.
             None => {}
         }
         match first_dead_at {
+            _ if crash.already_dead_for.count() > 0 => {}
             Some(at) => self.first_dead.record_observed(at - crash.at),
             None if awaited > 0 => self.first_dead.record_censored(waited),
             None => {}

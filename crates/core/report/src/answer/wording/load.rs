@@ -9,12 +9,18 @@ use rumormill_results::{
 };
 
 use super::phrases::gossip;
+use crate::format::range;
 
 /// With more tests, a title names only the extremes.
 const MAX_NAMED_TESTS: usize = 3;
 
 /// The title, if the tests have rates that can be taken at face value.
 pub(super) fn answer(summary: &Summary, nodes: &str) -> Option<String> {
+    let sentences = [Some(rates(summary, nodes)?), plateau(summary), growing_state(summary)];
+    Some(sentences.into_iter().flatten().join(". "))
+}
+
+fn rates(summary: &Summary, nodes: &str) -> Option<String> {
     match summary.load_tests() {
         all if all.iter().all(|test| test.sustained == 0.0) => {
             Some(format!("No write rate passes on {nodes} nodes"))
@@ -125,13 +131,24 @@ pub(super) fn remark(test: &LoadResult) -> Option<String> {
     Some(text)
 }
 
-/// The rule for the state, which decides what full-state gossip sustains.
-pub(super) fn assumption(summary: &Summary) -> Option<String> {
-    let has_full_state = summary.rows.iter().any(|row| row.strategy() == Some("full"));
+/// Names the tests that ended because more writes add no traffic.
+fn plateau(summary: &Summary) -> Option<String> {
+    let all = summary.load_tests();
+    let tests = all.iter().filter(|test| test.cause == Some(LimitCause::Plateau)).collect_vec();
+    let whose = match tests.len() {
+        0 => return None,
+        count if count == all.len() => String::new(),
+        count if count <= MAX_NAMED_TESTS => {
+            format!(" for {}", list(&tests.iter().map(|test| name(summary, test)).collect_vec()))
+        }
+        count => format!(" in {count} of them"),
+    };
+    Some(format!("Traffic stops growing there{whose}, because further writes only overwrite each other"))
+}
+
+/// The rule for the state, which decides what a protocol sustains if it resends that.
+fn growing_state(summary: &Summary) -> Option<String> {
     let states = summary.load_tests().iter().filter_map(|test| test.growing_state);
-    let shortest_seconds = states.map(|state| state.rewrite_seconds).reduce(f64::min);
-    let interval = time(shortest_seconds.filter(|_| has_full_state)?);
-    Some(format!(
-        "Full-state gossip sustains more if each key is rewritten more often than every {interval}."
-    ))
+    let interval = range(states.map(|state| state.rewrite_seconds), time)?;
+    Some(format!("The state grows with the rate, so that each key is rewritten every {interval}"))
 }

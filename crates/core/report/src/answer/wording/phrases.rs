@@ -25,6 +25,7 @@ pub(super) fn action(metric: Metric) -> Option<&'static str> {
         metric::CONVERGENCE => "converges",
         metric::DETECTION => "detects a crash",
         metric::CATCH_UP => "catches up",
+        metric::BACK_TO_NORMAL => "is back to normal",
         metric::RECOVERY => "restores its membership",
         metric::JOIN_PROPAGATION => "spreads a join",
         metric::LEAVE_PROPAGATION => "spreads a leave",

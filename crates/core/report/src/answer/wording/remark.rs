@@ -22,7 +22,7 @@ impl Answer<'_> {
         let summary = self.summary;
         match (summary.load_tests(), &summary.rows[..], self.view()) {
             ([test], ..) => load::remark(test),
-            ([_, ..], ..) => load::assumption(summary),
+            ([_, ..], ..) => None,
             (_, [row], _) => {
                 let cluster = amount(&Figure::of(row, metric::BANDWIDTH_CLUSTER)?);
                 Some(format!("The whole cluster sends {cluster}.{}", shortfall(row).unwrap_or_default()))

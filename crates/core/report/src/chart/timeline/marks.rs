@@ -71,10 +71,10 @@ impl Marks {
             }
             self.add("fault", period, label);
 
-            if let Some((healed_us, converged_us)) = fault.healed_us.zip(fault.converged_us)
+            if let Some(normal_us) = fault.back_to_normal_us().filter(|_| fault.has_ended())
                 && (!is_grouped || index + 1 == faults.len())
             {
-                let at = period[1] + healed_us.max(converged_us) as f64 / 1e6;
+                let at = period[1] + normal_us as f64 / 1e6;
                 // A run can end on recovery, up to a second after its last sample.
                 let period = [at.min(self.axis.to_seconds); 2];
                 self.add("recovery", period, format!("{owner}recovered at {}", moment(at)));

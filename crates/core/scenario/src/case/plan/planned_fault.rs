@@ -146,6 +146,11 @@ impl PlannedFault {
         is_listed || affects_link && self.is_across(node, observer)
     }
 
+    /// Whether the fault drops all packets between some nodes.
+    pub fn cuts_links(&self) -> bool {
+        self.kind.is_partition() || self.kind == FaultKind::Loss && self.settings.loss >= 1.0
+    }
+
     /// Whether the fault is a partition that separates two nodes.
     #[inline]
     pub fn separates(&self, node: NodeId, other: NodeId) -> bool {

@@ -49,6 +49,8 @@ const SMALL_CLUSTER: usize = 16;
 pub(crate) struct Neighbors {
     rings: Rings,
     ring_neighbors: Vec<RingNeighbors>,
+    /// Whether the cluster was so small that all other members became neighbors.
+    is_full_mesh: bool,
     wanted: PeerMap<Neighbor>,
     /// The earliest `dial_at` in `wanted`.
     next_dial: Option<Time>,
@@ -94,6 +96,7 @@ impl Neighbors {
         Self {
             rings,
             ring_neighbors: Vec::new(),
+            is_full_mesh: false,
             wanted: PeerMap::default(),
             next_dial: None,
             all_were_up: true,
@@ -126,7 +129,8 @@ impl Neighbors {
         let successors: BTreeSet<NodeId> = self.ring_neighbors.iter().map(|found| found.successor).collect();
         let predecessors: BTreeSet<NodeId> =
             self.ring_neighbors.iter().map(|found| found.predecessor).collect();
-        let wanted: BTreeSet<NodeId> = successors.union(&predecessors).copied().collect();
+        let wanted = self.choose(me, &self.ring_neighbors, members);
+        self.is_full_mesh = self.rings.cover(members.count());
 
         let mut changes = NeighborChanges::default();
         self.wanted.retain(|peer| {
@@ -148,9 +152,10 @@ impl Neighbors {
                 .zip(&moved)
                 .any(|(found, moved)| *moved && (found.predecessor == peer || found.successor == peer));
             // The node that moved dials, and so does the predecessor. If each precedes the other on some
-            // ring, the lower ID dials.
+            // ring, or neither does, the lower ID dials.
+            let precedes = successors.contains(&peer);
             let dials_first =
-                moved_here || successors.contains(&peer) && (me < peer || !predecessors.contains(&peer));
+                moved_here || if precedes == predecessors.contains(&peer) { me < peer } else { precedes };
             if dials_first {
                 changes.connect.push(peer);
             }
@@ -196,6 +201,19 @@ impl Neighbors {
         }
     }
 
+    /// The neighbors of a member, given those on each ring.
+    fn choose(&self, node: NodeId, on_rings: &[RingNeighbors], members: &Members) -> BTreeSet<NodeId> {
+        if self.rings.cover(members.count()) {
+            return members.iter().filter(|member| *member != node).collect();
+        }
+        on_rings.iter().flat_map(|found| [found.predecessor, found.successor]).collect()
+    }
+
+    /// Whether the loss of a member changes our neighbors, if `member_count` remain.
+    pub(crate) fn depend_on(&self, member: NodeId, member_count: usize) -> bool {
+        self.contains(member) || self.rings.cover(member_count)
+    }
+
     /// Whether a peer is a neighbor of this node on one of the first `rings` rings.
     pub(crate) fn is_on_first_rings(&self, peer: NodeId, rings: usize) -> bool {
         self.ring_neighbors
@@ -208,6 +226,7 @@ impl Neighbors {
     pub(crate) fn would_include(&self, newcomer: NodeId, me: NodeId, now: Time) -> bool {
         !self.wanted.contains(newcomer)
             && (self.ring_neighbors.is_empty()
+                || self.is_full_mesh
                 || self.rings.comes_between(newcomer, me, &self.ring_neighbors, now))
     }
 
@@ -342,7 +361,6 @@ impl Neighbors {
         shared_cache: Option<&SharedCache>,
         now: Time,
     ) -> BTreeSet<NodeId> {
-        let found = self.ring_neighbors(member, members, shared_cache, now);
-        found.into_iter().flat_map(|found| [found.predecessor, found.successor]).collect()
+        self.choose(member, &self.ring_neighbors(member, members, shared_cache, now), members)
     }
 }

@@ -31,6 +31,8 @@ pub(crate) struct Rings {
     rings: usize,
     /// The zone of each member, if nodes prefer neighbors in their own.
     zones: Option<Arc<[u8]>>,
+    /// Selects one of many overlays with the same properties.
+    salt: u64,
     /// How long a member keeps its position on a ring.
     epoch_ns: u64,
     /// The time between a member's moves on consecutive rings.
@@ -49,12 +51,22 @@ impl Rings {
         let rings = (neighbors / 2).max(1);
         let epoch = rotate_every.as_nanos().saturating_mul(CONNECTIONS_PER_MOVE * rings as u128);
         let epoch_ns = u64::try_from(epoch).unwrap_or(u64::MAX).max(1);
-        Self { rings, zones: None, epoch_ns, stagger_ns: epoch_ns / rings as u64 }
+        Self { rings, zones: None, salt: 0, epoch_ns, stagger_ns: epoch_ns / rings as u64 }
     }
 
     /// Groups the members by zone.
     pub(crate) fn in_zones(self, zones: Option<Arc<[u8]>>) -> Self {
         Self { zones, ..self }
+    }
+
+    /// Changes all positions, and the times at which members move.
+    pub(crate) fn salted(self, salt: u64) -> Self {
+        Self { salt, ..self }
+    }
+
+    /// Whether a node has enough neighbors to link to all other members. The rings alone would overlap.
+    pub(crate) const fn cover(&self, member_count: usize) -> bool {
+        member_count <= 2 * self.rings + 1
     }
 
     /// The neighbors of `node` on every ring among `members`. Empty if there is no other member.
@@ -120,7 +132,7 @@ impl Rings {
     }
 
     fn phase(&self, member: NodeId) -> u64 {
-        mix2(u64::from(member.0), 0) % self.epoch_ns
+        mix2(u64::from(member.0), self.salt) % self.epoch_ns
     }
 
     /// Offsets `now` per member and ring, so that a member's moves on different rings are evenly spaced.
@@ -135,7 +147,7 @@ impl Rings {
 
     fn position_at_phase(&self, member: NodeId, phase: u64, ring: usize, now: Time) -> u64 {
         let epoch = self.shifted_time(phase, ring, now) / self.epoch_ns;
-        let position = mix2(((ring as u64 + 1) << 56) | epoch, u64::from(member.0));
+        let position = mix2(((ring as u64 + 1) << 56) | epoch, u64::from(member.0) ^ self.salt);
         match &self.zones {
             Some(zones) if ring > 0 || position.is_multiple_of(4) => {
                 let zone = zones.get(member.index()).copied().unwrap_or_default();
