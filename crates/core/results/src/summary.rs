@@ -255,6 +255,11 @@ impl Summary {
             .any(|cluster| cluster.has_long_restarts || cluster.faults.contains_key(FaultKind::Crash.name()))
     }
 
+    /// The one time that it shows for the recovery from faults. Results of method 1 only timed the membership.
+    pub fn recovery_metric(&self) -> Metric {
+        if self.has(metric::BACK_TO_NORMAL) { metric::BACK_TO_NORMAL } else { metric::RECOVERY }
+    }
+
     /// Whether the scenario has faults, churn, stages or a trace.
     pub fn changes_over_time(&self) -> bool {
         self.conditions().iter().any(|cluster| !cluster.faults.is_empty() || cluster.trace.is_some())
@@ -369,6 +374,11 @@ impl Row {
     /// The sync strategy, if the protocol offers a choice.
     pub fn strategy(&self) -> Option<&str> {
         self.setup.as_ref()?.strategy.as_deref()
+    }
+
+    /// Whether one of its stages is a spike of writes.
+    pub fn has_spike(&self) -> bool {
+        self.stages.iter().any(|stage| stage.is_spike)
     }
 
     /// Whether its nodes replicate state, rather than only broadcasting events.

@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use rumormill_coordinator::{Action, ClockRate, Cluster, Impairment, TimedEvent};
-use rumormill_protocol::{Command, Event, MessageCategory, NodeId, NodeSet, Status};
+use rumormill_protocol::{Command, Dot, Event, MessageCategory, NodeId, NodeSet, Status};
 
 use crate::support::{Fidelity, Plan, act, run_for};
 
@@ -89,35 +89,39 @@ fn packets_of_a_blocked_node_wait_in_both_directions() {
         run_for(cluster, 3.0);
 
         act(cluster, 3, Action::Block { read_time_per_packet: reading });
-        // The blocked node receives other packets before the writes.
-        for writer in [1, 2, 4] {
+        // Whatever the tree looks like, some neighbor pushes both of its writes before it suspects the node.
+        for writer in (0..8).filter(|node| *node != 3) {
             act(cluster, writer, Action::Command(put()));
         }
-        run_for(cluster, 2.0);
-        for writer in [0, 3] {
+        run_for(cluster, 0.1);
+        for writer in 0..8 {
             act(cluster, writer, Action::Command(put()));
         }
 
-        let applied = |events: &[TimedEvent], node: u32, writer: u32| {
-            let is_from_writer = |event| matches!(event, Event::Applied(dot) if dot.writer == NodeId(writer));
+        let first_applied = |events: &[TimedEvent], node: u32, is_wanted: fn(Dot) -> bool| {
+            let is_wanted = |event| matches!(event, Event::Applied(dot) if is_wanted(dot));
             events
                 .iter()
-                .find(|timed| timed.node == NodeId(node) && is_from_writer(timed.event))
+                .find(|timed| timed.node == NodeId(node) && is_wanted(timed.event))
                 .map(|timed| timed.at)
         };
+        let is_from_blocked = |dot: Dot| dot.writer == NodeId(3);
+        let is_second = |dot: Dot| dot.counter == 2;
+
         let events = run_for(cluster, 2.0);
         assert!(
             events.iter().any(|timed| matches!((timed.node, timed.event), (NodeId(3), Event::Wrote { .. })))
         );
-        assert!((0..8).all(|node| applied(&events, node, 3).is_none()), "{fidelity:?}");
-        assert!(applied(&events, 3, 0).is_none(), "{fidelity:?}");
-        assert!((1..8).any(|node| applied(&events, node, 0).is_some()), "{fidelity:?}");
+        assert!((0..8).all(|node| first_applied(&events, node, is_from_blocked).is_none()), "{fidelity:?}");
+        assert!(first_applied(&events, 3, |_| true).is_none(), "{fidelity:?}");
+        assert!(first_applied(&events, 5, is_second).is_some(), "{fidelity:?}");
 
         act(cluster, 3, Action::Unblock);
         let released = cluster.now();
         let events = run_for(cluster, 2.0);
-        let read_after =
-            applied(&events, 3, 0).expect("the write arrived while the node was blocked").since(released);
+        let read_after = first_applied(&events, 3, is_second)
+            .expect("the write arrived while the node was blocked")
+            .since(released);
         if reading.is_zero() {
             assert_eq!(read_after, Duration::ZERO, "{fidelity:?}");
         } else {
@@ -128,7 +132,9 @@ fn packets_of_a_blocked_node_wait_in_both_directions() {
         }
 
         assert!(
-            (0..8).filter(|node| *node != 3).all(|node| applied(&events, node, 3).is_some()),
+            (0..8)
+                .filter(|node| *node != 3)
+                .all(|node| first_applied(&events, node, is_from_blocked).is_some()),
             "{fidelity:?}"
         );
     }

@@ -17,24 +17,15 @@ pub(super) fn metric(summary: &Summary) -> Option<Metric> {
         (metric::ELECTION_LATENCY, has_events),
         (metric::DETECTION, summary.has_crashes()),
         (metric::CATCH_UP, nodes_return || summary.ratio_metric == RatioMetric::CatchUpBytes),
-        (recovery(summary), nodes_return),
+        (summary.recovery_metric(), nodes_return),
         (metric::JOIN_PROPAGATION, has_events),
         (metric::LEAVE_PROPAGATION, has_events),
         // Other faults delay only a few writes, which the median would hide.
-        (metric::CONVERGENCE_P99, has_events || summary.rows.iter().any(has_spike)),
-        (recovery(summary), has_events),
+        (metric::CONVERGENCE_P99, has_events || summary.rows.iter().any(Row::has_spike)),
+        (summary.recovery_metric(), has_events),
         (metric::DECISION, true),
         (metric::BOOT, asks_for_joins && !summary.has(metric::CONVERGENCE)),
     ];
     let is_measured = |metric| summary.rows.iter().any(|row| row.metrics.or_zero(metric) > 0.0);
     candidates.into_iter().find(|&(metric, applies)| applies && is_measured(metric)).map(|(metric, _)| metric)
-}
-
-/// The one time that a result shows for its recovery from faults. Those of method 1 only timed the membership.
-pub(super) fn recovery(summary: &Summary) -> Metric {
-    if summary.has(metric::BACK_TO_NORMAL) { metric::BACK_TO_NORMAL } else { metric::RECOVERY }
-}
-
-pub(super) fn has_spike(row: &Row) -> bool {
-    row.stages.iter().any(|stage| stage.is_spike)
 }

@@ -121,7 +121,7 @@ fn is_noteworthy(summary: &Summary, metric: Metric) -> bool {
     match metric {
         // Only nodes with their own processes have comparable costs.
         metric::CPU_PER_NODE | metric::MEMORY_PER_NODE => rows.all(|row| row.has(metric::MEMORY_PER_NODE)),
-        metric::RECOVERY if metric != event::recovery(summary) => false,
+        metric::RECOVERY if metric != summary.recovery_metric() => false,
         metric::BOOT => summary.conditions().iter().any(|cluster| cluster.boots_by_joining()),
         _ => metric.is_featured() && rows.any(|row| row.or_zero(metric) > 0.0),
     }

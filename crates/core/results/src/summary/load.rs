@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use itertools::Itertools;
 use rumormill_scenario::Setting;
 use serde::{Deserialize, Serialize};
 
@@ -192,6 +193,19 @@ impl Summary {
     /// The last step at the rate that a test reports.
     pub fn reported_step(&self, test: &LoadResult) -> Option<&Row> {
         self.rows.get(test.row?)
+    }
+
+    /// The rate of the links in bit/s, if they are all alike and limit every test.
+    pub fn limiting_link_rate(&self) -> Option<u64> {
+        let is_modeled_link = |test: &LoadResult| {
+            test.limited_by == Bottleneck::Link && matches!(test.cause, Some(LimitCause::Resource { .. }))
+        };
+        let networks = self.conditions().into_iter().map(|cluster| &cluster.network);
+        let rates = networks.flat_map(|network| {
+            let downlinks = network.down_bits_per_second.iter().filter(|rate| rate.is_some());
+            network.up_bits_per_second.iter().chain(downlinks)
+        });
+        rates.copied().all_equal_value().ok()?.filter(|_| self.load_tests().iter().all(is_modeled_link))
     }
 
     /// The step whose latency set a convergence limit. `None` if that is the minimum.

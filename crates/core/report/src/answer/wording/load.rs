@@ -39,8 +39,8 @@ fn rates(summary: &Summary, nodes: &str) -> Option<String> {
             Some(format!("{nodes} nodes sustain {} for {duration}{limit}", sustained(test)))
         }
         all if all.len() <= MAX_NAMED_TESTS && summary.parameters().len() <= 1 => {
-            let setting =
-                link_rate(summary).map_or(format!("At {nodes} nodes"), |rate| format!("On {rate} links"));
+            let on_links = summary.limiting_link_rate().map(|rate| format!("On {} links", bits(rate as f64)));
+            let setting = on_links.unwrap_or(format!("At {nodes} nodes"));
             Some(format!("{setting}, {}", ranking(summary)))
         }
         all => {
@@ -52,23 +52,6 @@ fn rates(summary: &Summary, nodes: &str) -> Option<String> {
             Some(format!("The {} tests range from {low} to {high}", all.len()))
         }
     }
-}
-
-/// The rate of the links, if they are all alike and limit every test.
-fn link_rate(summary: &Summary) -> Option<String> {
-    let is_modeled_link = |test: &LoadResult| {
-        test.limited_by == Bottleneck::Link && matches!(test.cause, Some(LimitCause::Resource { .. }))
-    };
-    if !summary.load_tests().iter().all(is_modeled_link) {
-        return None;
-    }
-
-    let networks = summary.conditions().into_iter().map(|cluster| &cluster.network);
-    let rates = networks.flat_map(|network| {
-        let downlinks = network.down_bits_per_second.iter().filter(|rate| rate.is_some());
-        network.up_bits_per_second.iter().chain(downlinks)
-    });
-    if let [Some(rate)] = rates.unique().collect_vec()[..] { Some(bits(*rate as f64)) } else { None }
 }
 
 /// `delta gossip sustains 600 writes/s, and full-state gossip 4`.

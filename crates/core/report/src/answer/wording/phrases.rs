@@ -3,10 +3,7 @@
 use rumormill_results::{Metric, Parameter, Row, Summary, format::pluralize, metric, text::list};
 use rumormill_scenario::{FaultKind, key};
 
-use crate::{
-    answer::{Figure, event},
-    format::cluster_sizes,
-};
+use crate::{answer::Figure, format::cluster_sizes};
 
 /// Further rows are only counted.
 pub(super) const MAX_NAMED_ROWS: usize = 3;
@@ -64,7 +61,7 @@ pub(super) fn circumstances(row: &Row) -> String {
 fn events(row: &Row) -> Option<String> {
     let faults = &row.cluster()?.faults;
     match faults.len() {
-        0 => event::has_spike(row).then(|| "a spike of writes".to_owned()),
+        0 => row.has_spike().then(|| "a spike of writes".to_owned()),
         1..=MAX_NAMED_EVENTS => {
             Some(list(&Vec::from_iter(faults.iter().map(|(name, &count)| event(name, count)))))
         }
