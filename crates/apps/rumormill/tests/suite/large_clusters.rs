@@ -2,7 +2,6 @@
 
 use std::path::Path;
 
-use rumormill_results::Status;
 use rumormill_scenario::BackendKind;
 
 use crate::{
@@ -77,6 +76,8 @@ fn sampled_compression_does_not_depend_on_the_threads() {
 #[test]
 #[ignore = "slow: fills the memory"]
 fn a_command_stops_before_memory_runs_out_and_keeps_its_finished_runs() {
+    use rumormill_results::Status;
+
     let dir = tempfile::tempdir().expect("a temporary directory");
     let scenario =
         "on = 'sim'\nphases.measure = '20s'\nfault = [{ at = '1s', kind = 'restart', nodes = '50%' }]";

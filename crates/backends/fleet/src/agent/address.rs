@@ -107,17 +107,19 @@ fn source_address_for(other: IpAddr) -> io::Result<IpAddr> {
 mod tests {
     use super::*;
 
+    const LOOPBACK: &str = if cfg!(target_os = "linux") { "lo" } else { "lo0" };
+
     #[test]
     fn an_interface_is_found_by_name_or_subnet() {
         let address = |text: &str| text.parse::<Interface>()?.address(IpVersion::V4);
-        for text in ["lo", "127.0.0.0/8"] {
+        for text in [LOOPBACK, "127.0.0.0/8"] {
             assert_eq!(address(text).ok(), Some(IpVersion::V4.loopback()));
         }
 
         for text in ["none7", "::1/128"] {
             let error = address(text).expect_err("no address matches").to_string();
             assert!(error.contains(text), "{error}");
-            assert!(error.contains("lo (127.0.0.1)"), "{error}");
+            assert!(error.contains(&format!("{LOOPBACK} (127.0.0.1)")), "{error}");
         }
 
         for text in ["10.0.0.0/33", "10.0.0.1"] {

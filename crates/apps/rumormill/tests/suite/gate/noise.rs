@@ -1,14 +1,11 @@
 //! A gate catches a small slowdown, stays quiet without one, and copes with many runs.
 
-use std::{fs, path::Path};
+use std::path::Path;
 
 use itertools::Itertools;
-use rumormill_results::{RunEntry, Summary};
+use rumormill_results::Summary;
 
-use crate::{
-    process::clean_command,
-    support::{binary, normalized_stdout, raw_command, summary},
-};
+use crate::support::{normalized_stdout, raw_command, summary};
 
 fn measure(dir: &Path, arguments: &str, out: &str) -> Summary {
     normalized_stdout(&mut raw_command(dir, &format!("{arguments} --quiet --overwrite --out {out}")), 0);
@@ -81,6 +78,12 @@ fn load_tests_that_differ_only_in_their_seed_are_no_regression() {
 #[cfg(target_os = "linux")]
 #[ignore = "slow, and requires Python"]
 fn a_diff_of_1000_repetitions_takes_under_300_mb() {
+    use std::fs;
+
+    use rumormill_results::RunEntry;
+
+    use crate::{process::clean_command, support::binary};
+
     const PEAK_KB: &str = "import resource, subprocess, sys
 subprocess.run(sys.argv[1:], check=True, stdout=subprocess.DEVNULL)
 print(resource.getrusage(resource.RUSAGE_CHILDREN).ru_maxrss)";
