@@ -46,7 +46,8 @@ runs:
         sum=$(find Cargo.lock Cargo.toml crates -type f -print0 | sort -z | xargs -0 sha256sum | sha256sum)
         echo "sum=${sum:0:16}" >>"$GITHUB_OUTPUT"
     - name: Find rumormill
-      uses: actions/cache@v5
+      id: find
+      uses: actions/cache/restore@v5
       with:
         path: ~/.rumormill
         key: rumormill-${{ runner.os }}-${{ runner.arch }}-${{ steps.source.outputs.sum }}
@@ -64,6 +65,14 @@ runs:
             tar --extract --gzip --directory ~/.rumormill/bin rumormill ||
             cargo install --locked --root ~/.rumormill --path "$GITHUB_ACTION_PATH/crates/apps/rumormill"
         fi
+    # `actions/cache` would only save it if the whole job passes. Other pull requests can only read what a run on the
+    # default branch has saved.
+    - name: Keep rumormill
+      if: steps.find.outputs.cache-hit != 'true'
+      uses: actions/cache/save@v5
+      with:
+        path: ~/.rumormill
+        key: ${{ steps.find.outputs.cache-primary-key }}
     - name: Allow network namespaces
       if: inputs.kind == 'recipe'
       shell: bash
@@ -102,6 +111,7 @@ runs:
         path: ${{ steps.compare.outputs.out }}
     # A pull request from a fork may not comment. The summary of the run has the same text.
     - name: Comment
+      id: comment
       if: ${{ !cancelled() && steps.compare.outputs.out && inputs.comment == 'true' && github.event.pull_request.head.repo.full_name == github.repository }}
       shell: bash
       env:
@@ -109,9 +119,14 @@ runs:
         NUMBER: ${{ github.event.pull_request.number }}
         ARTIFACT_URL: ${{ steps.keep.outputs.artifact-url }}
         COMMENT: ${{ steps.compare.outputs.out }}/comment.md
-        # Finds the comment of an earlier run.
-        MARK: "<!-- rumormill ${{ github.job }} ${{ inputs.new }} -->"
+        MATRIX: ${{ toJSON(matrix) }}
+        NEW: ${{ inputs.new }}
+        SCENARIO: ${{ inputs.scenario }}
+        OPTIONS: ${{ inputs.options }}
       run: |
+        # Finds the comment of an earlier run of the same scenario. It is a hash, because options may hold secrets.
+        sum=$(printf '%s\0' "$GITHUB_WORKFLOW" "$GITHUB_JOB" "$MATRIX" "$NEW" "$SCENARIO" "$OPTIONS" | sha256sum)
+        export MARK="<!-- rumormill ${sum:0:8} -->"
         printf '\n[Results of both versions](%s)\n%s\n' "$ARTIFACT_URL" "$MARK" >>"$COMMENT"
         comments=repos/$GITHUB_REPOSITORY/issues
         earlier=$(gh api --paginate "$comments/$NUMBER/comments" --jq '.[] | select(.body | contains(env.MARK)) | .id' | tail -n 1)

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Tests action.yml, which must pass for equal versions and fail for 20% more bytes.
 
-    .ci/checks/check-action.py [cache-key] [library] [recipe] [inputs]
+    .ci/checks/check-action.py [cache-key] [comments] [library] [recipe] [inputs]
 
 RUMORMILL names the program [target/release/rumormill]. The `recipe` check reports NOT RUN without network
 namespaces, or if the machine is too busy for `diff` to evaluate real nodes.
@@ -58,7 +58,7 @@ class Outcome:
 
 
 def main(names):
-    checks = {"cache-key": cache_key, "library": library, "recipe": recipe, "inputs": inputs}
+    checks = {"cache-key": cache_key, "comments": comments, "library": library, "recipe": recipe, "inputs": inputs}
     for name in names or checks:
         with tempfile.TemporaryDirectory() as home:
             checks[name](pathlib.Path(home))
@@ -68,7 +68,36 @@ def cache_key(home):
     outputs = home / "outputs"
     done = run_step(find_step("source"), home, {"GITHUB_OUTPUT": outputs})
     assert done.returncode == 0 and re.fullmatch(r"sum=[0-9a-f]{16}\n", outputs.read_text()), done.stdout
-    print("ok: derives a cache key from the sources")
+    assert ACTION.index("actions/cache/save") < ACTION.index("id: compare"), "a failure would lose the build"
+    print("ok: derives a cache key from the sources, and saves the build before it compares")
+
+
+def comments(home):
+    """Runs the step with a `gh` that keeps each comment in a file."""
+    (home / "gh").write_text("""#!/bin/bash
+body=${*: -1}
+case $* in
+    *--paginate*) grep -lF -- "$MARK" posted/* | cut -d/ -f2 ;;
+    *PATCH*) cp "${body#body=@}" "posted/${5##*/}" ;;
+    *) cp "${body#body=@}" "posted/$(ls posted | wc -l)" ;;
+esac
+""")
+    (home / "gh").chmod(0o755)
+    (home / "posted").mkdir()
+    usual = dict.fromkeys(["GITHUB_WORKFLOW", "GITHUB_JOB", "MATRIX", "NEW", "SCENARIO", "OPTIONS"], "usual")
+    jobs = [usual, *({**usual, name: "--set node.token=hunter2"} for name in usual)]
+
+    for push in ("first", "second"):
+        for job in jobs:
+            (home / "comment.md").write_text(push)
+            variables = {"COMMENT": "comment.md", "PATH": f"{home}:{os.environ['PATH']}"}
+            done = run_step(find_step("comment"), home, job | variables)
+            assert done.returncode == 0, done.stdout
+
+    posted = [file.read_text() for file in (home / "posted").iterdir()]
+    assert len(posted) == len(jobs) and all(text.startswith("second") for text in posted), posted
+    assert not any("hunter2" in text for text in posted), posted
+    print("ok: keeps one comment per scenario")
 
 
 def library(home):

@@ -5,7 +5,7 @@ usage: .ci/checks/check-hosts.py [--program RUMORMILL] [--seconds S] [--nodes N]
 
 The script needs root and iproute2. Depending on the check, it also needs sshd, nftables or Slurm.
 
-Each check gets its own hosts. The measuring checks run first and sequentially, then the rest run
+Each check gets its own hosts, on a bridge with foreign traffic. The measuring checks run first and sequentially, then the rest run
 concurrently. A check fails if byte counts are wrong, a fault goes undetected, a process doesn't exit, or
 something is left behind. A result that is saturated because the machine was busy still passes.
 """
@@ -13,17 +13,23 @@ something is left behind. A result that is saturated because the machine was bus
 import argparse
 import concurrent.futures
 import csv
+import ctypes
 import hashlib
 import math
 import os
 import pathlib
 import random
 import re
+import shlex
+import shutil
 import signal
+import socket
 import subprocess
 import sys
+import tempfile
 import time
 
+import foreign_traffic
 import results
 
 HERE = pathlib.Path(__file__).resolve().parent
@@ -153,6 +159,7 @@ def namespaces():
 
 def inside(args):
     os.chdir(os.environ["HOSTS_STATE"])
+    foreign_traffic.start(addresses())
     for name in args.checks:
         try:
             CHECKS[name](args)
@@ -184,7 +191,9 @@ def slurm(args):
         "phases.warm_up=1s",
         *engine,
     ]
-    for prefix, cores in [([], all_cores), ([*salloc, "--exclusive"], all_cores), (salloc, 1)]:
+    # As in an interactive shell, the coordinator holds all cores of its node.
+    in_step = [*salloc, "--exclusive", "srun", "--nodes=1", "--ntasks=1"]
+    for prefix, cores in [([], all_cores), ([*salloc, "--exclusive"], all_cores), (salloc, 1), (in_step, all_cores)]:
         variant = Run(args, idle, prefix=prefix).measured()
         given = {agent["environment"]["cores"] for agent in variant["details"]["fleet"]["agents"]}
         expect(given == {cores}, f"{prefix} gave the agents {given} cores instead of {cores}")
@@ -240,7 +249,8 @@ def nft(host, *words, rules=None):
 
 def on_host(host, command):
     namespace = f"{os.environ['HOSTS_NAME']}-{host}"
-    subprocess.run(["ip", "netns", "exec", namespace, *command.split()], check=True, timeout=10)
+    words = ["ip", "netns", "exec", namespace, *command.split()]
+    return subprocess.run(words, check=True, stdout=subprocess.PIPE, text=True, timeout=10).stdout
 
 
 def drop_input(host, match):
@@ -738,8 +748,135 @@ def slow_host(args):
     expect(max(late_us[0], *late_us[2:]) < late_us[1] / 3, "the other hosts were late too")
 
 
+def foreign(args):
+    """The kernel drops the foreign frames, and the nodes' ports get stray packets. Neither may count as ours."""
+    first_port = 40_000
+    ports = range(first_port, first_port + NODES_PER_HOST + 3)
+    options = ["--rate", "5", "--seconds", "5", "--ports", f"{ports[0]}-{ports[-1]}"]
+    run = Run(args, ["run", *SMALL, *options, *ssh_options(args.program)])
+    run.wait_for_phase("measure")
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as stray:
+        for _ in range(20):
+            for port in ports:
+                stray.sendto(random.randbytes(200), (addresses()[0], port))
+            time.sleep(0.1)
+
+    details = run.measured()["details"]
+    dropped = int(on_host(1, "cat /sys/class/net/eth0/statistics/rx_dropped"))
+    expect(dropped > 0, "the kernel dropped no foreign frames")
+    expect(details["transport"]["kernel_drops"] == 0, f"foreign drops were counted: {details['transport']}")
+    expect(details["fleet"]["loss"]["lost"] == 0, f"the loss is {details['fleet']['loss']}")
+
+
+def logins(args):
+    """Each failed login must end within seconds, with its cause and after one try."""
+    keys = [pathlib.Path(f"wrong{number}").resolve() for number in range(7)]
+    for key in keys:
+        subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", key], check=True, timeout=10)
+    first, second = addresses()[:2]
+    known_hosts = pathlib.Path("known_hosts").read_text(encoding="utf-8").splitlines()
+    pathlib.Path("second_only").write_text(f"{known_hosts[1]}\n")
+
+    known = "UserKnownHostsFile known_hosts"
+    jump = [f"Host {second}", f"ProxyJump {first}"]
+    wrong = [known, f"IdentityFile {keys[0]}"]
+    for host, lines, cause, failures in [
+        (first, wrong, "Permission denied", 1),
+        (first, [known, *(f"IdentityFile {key}" for key in keys)], "Too many authentication failures", 1),
+        (first, [*wrong, "LogLevel QUIET"], "Permission denied", 1),
+        (second, [*wrong, *jump], "Permission denied", 1),
+        (second, [*wrong, "LogLevel QUIET", *jump], "LogLevel QUIET", 1),
+        (second, ["UserKnownHostsFile second_only", "IdentityFile user_key", *jump], "asked a question", 0),
+        (",".join(f"root@{second}:{port}" for port in range(1, 21)), [*wrong, *jump], "Permission denied", 6),
+    ]:
+        pathlib.Path("config").write_text("\n".join(lines))
+        log = pathlib.Path("sshd.1.log")
+        log.write_text("")
+
+        command = [str(args.program), "run", *SMALL, "--hosts", host, "--ssh-config", "config", "--wait", "60s"]
+        # `script` provides a terminal. Its input stays open, so that a question remains unanswered.
+        with subprocess.Popen(
+            ["script", "-qec", shlex.join(command), "/dev/null"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True
+        ) as child:
+            error = " ".join(child.stdout.read().partition("error:")[2].split())
+        expect(child.returncode == 5 and cause in error, f"{lines}: exit code {child.returncode}: {error}")
+
+        seen = len(re.findall("(?:closed by|Disconnecting) authenticating", log.read_text(encoding="utf-8")))
+        expect(seen <= failures, f"{lines}: the server saw {seen} failed logins")
+
+
+def second_interface(args):
+    """Gives the nodes addresses that their packets don't leave from. The kernel must still count their bytes."""
+    for host in range(1, HOSTS + 1):
+        on_host(host, "ip link add name eth1 type veth peer name unplugged")
+        on_host(host, f"ip address add 10.78.0.{host}/24 dev eth1")
+        on_host(host, "ip link set eth1 up")
+        for other in set(range(1, HOSTS + 1)) - {host}:
+            on_host(host, f"ip route add 10.78.0.{other} via {addresses()[other - 1]}")
+
+    options = [*SMALL, *BURSTS, "--interface", "eth1", *ssh_options(args.program)]
+    codes = [warning["code"] for warning in Run(args, ["run", *options]).measured()["warnings"]]
+    expect("byte-count-mismatch" not in codes, f"the warnings are {codes}")
+
+
+def time_step(args):
+    """Steps the wall clock of one agent by an hour, as NTP does. This must not look like a stall or a latency."""
+    offset = pathlib.Path("offset").resolve()
+    offset.write_text("+0")
+    (library,) = pathlib.Path("/usr/lib").glob("*/faketime/libfaketimeMT.so.1")
+    variables = f"LD_PRELOAD={library} FAKETIME_TIMESTAMP_FILE={offset} FAKETIME_CACHE_DURATION=1"
+    variables += " FAKETIME_DONT_FAKE_MONOTONIC=1"
+    program = with_other_second_host(args, f'env {variables} {args.program} "$@"')
+
+    run = Run(args, ["run", *SMALL, "--rate", "20", "--seconds", "8", *ssh_options(program)])
+    run.wait_for_phase("measure")
+    offset.write_text("+1h")
+    variant = run.measured()
+
+    fleet = variant["details"]["fleet"]
+    stall_us = max(agent["stall_us_max"] for agent in fleet["agents"])
+    times_us = [stall_us, fleet["time_uncertainty_us"], variant["metrics"]["delivery-max"] * 1e6]
+    expect(max(times_us) < 60e6, f"the times are {times_us} us")
+
+
+def memory_pressure(args):
+    """Keeps evicting one agent's executable, as a kernel without free memory does. Only that host may be blamed."""
+    # The kernel only evicts pages that no other process maps, and /tmp may not be on a disk.
+    with tempfile.TemporaryDirectory(dir="/var/tmp") as directory:
+        copy = shutil.copy(args.program, directory)
+        os.sync()
+        program = with_other_second_host(args, f'{copy} "$@"')
+        run = Run(args, ["run", *SMALL, "--rate", "20", "--seconds", "5", *ssh_options(program)])
+        run.wait_for_phase("measure")
+        (agent,) = programs(args, 2)
+        evict(agent, copy, seconds=5)
+        code, variant = run.wait()
+
+    usage = [agent["load"] for agent in variant["details"]["fleet"]["agents"]]
+    print(f"major faults: {[load['major_faults'] for load in usage]}")
+    texts = [reason["text"] for reason in results.reasons(variant) if reason["code"] == "low-memory"]
+    expect(code == 3 and len(texts) == 1, f"exit code {code}: {variant['warnings']} {usage[1]}")
+    blamed = [host for host in range(1, HOSTS + 1) if names_host(texts[0], host)]
+    expect(blamed == [2], texts[0])
+
+
+def evict(pid, file, seconds):
+    """Evicts the pages of a file that a process has mapped, again and again."""
+    process_madvise, page_out = 440, 21
+    process = os.pidfd_open(pid)
+    maps = pathlib.Path(f"/proc/{pid}/maps").read_text(encoding="utf-8").splitlines()
+    ranges = [[int(end, 16) for end in line.split()[0].split("-")] for line in maps if line.endswith(file)]
+
+    until = time.monotonic() + seconds
+    while time.monotonic() < until:
+        for start, end in ranges:
+            vector = (ctypes.c_size_t * 2)(start, end - start)
+            ctypes.CDLL(None).syscall(process_madvise, process, vector, ctypes.c_size_t(1), page_out, 0)
+        time.sleep(0.005)
+
+
 # These checks run one at a time, because the others would take their CPU.
-MEASURING = ["ssh", "slurm", "distance", "full-link"]
+MEASURING = ["ssh", "slurm", "distance", "full-link", "memory-pressure"]
 CHECKS = {
     "ssh": ssh,
     "slurm": slurm,
@@ -761,6 +898,11 @@ CHECKS = {
     "outage": outage,
     "jump-host": jump_host,
     "slow-host": slow_host,
+    "foreign-traffic": foreign,
+    "logins": logins,
+    "second-interface": second_interface,
+    "time-step": time_step,
+    "memory-pressure": memory_pressure,
 }
 
 

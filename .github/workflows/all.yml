@@ -1,5 +1,5 @@
 # Runs the steps of `.ci/run all` every night, and before a release. benchmarks.yml has already counted the
-# instructions of each push.
+# instructions of each push, and the step `kubernetes` needs cgroup v1, which GitHub's runners lack.
 name: all
 
 on:
@@ -26,8 +26,8 @@ jobs:
           - steps: node node-faults watch prometheus
           - steps: libraries league
           - steps: hosts slurm
-          # Parts of these report that they did not run, on a busy machine or without cgroup v1.
-          - steps: action kubernetes
+          # Parts of this report that they did not run, on a busy machine.
+          - steps: action
             require: none
     runs-on: ubuntu-24.04
     timeout-minutes: 90

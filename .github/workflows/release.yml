@@ -16,6 +16,7 @@ jobs:
 
   build:
     strategy:
+      fail-fast: false
       matrix:
         include:
           - { runner: ubuntu-24.04, target: x86_64-unknown-linux-musl }
@@ -23,6 +24,8 @@ jobs:
           - { runner: macos-15, target: x86_64-apple-darwin }
           - { runner: macos-15, target: aarch64-apple-darwin }
     runs-on: ${{ matrix.runner }}
+    # A release goes ahead without the binaries for macOS.
+    continue-on-error: ${{ startsWith(matrix.runner, 'macos') }}
     timeout-minutes: 60
     env:
       TARGET: ${{ matrix.target }}

@@ -6,7 +6,7 @@ use rumormill_report::{
     Layout,
     layout::{Block, Fact},
 };
-use rumormill_results::{Conditions, Run, Status, is_secret, text::list};
+use rumormill_results::{Conditions, Run, Status, text::list};
 use rumormill_scenario::{KeyDifference, Protocols, differences, explicit_differences, key};
 
 use crate::{ComparedPoint, Sides, method, sides::row_name};
@@ -193,7 +193,7 @@ impl SettingDifferences {
                     &mut self.experiment_settings
                 }
             };
-            lines.push(if is_secret(&difference.path) { difference.path } else { difference.text });
+            lines.push(difference.text);
         }
 
         // Differences between the results usually follow from the scenarios, so don't list them twice.

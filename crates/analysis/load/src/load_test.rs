@@ -3,7 +3,7 @@
 use rumormill_coordinator::{Registry, Variant};
 use rumormill_protocol::{Error, Features};
 use rumormill_results::{GrowingState, MetricGroup, Origin, Threshold, format::write_rate, metric};
-use rumormill_scenario::{MAX_WRITES_PER_SECOND, Setting, changed_settings, key};
+use rumormill_scenario::{MAX_WRITES_PER_SECOND, Setting, changed_settings, key, without_secrets};
 
 use crate::{light_load::limits_convergence, plan::changes_cluster, search::MIN_RATE, state};
 
@@ -102,7 +102,7 @@ impl LoadTest<'_> {
 
     pub(crate) fn changed_settings(&self, variant: &Variant, registry: &Registry) -> Vec<Setting> {
         let origin = Origin {
-            scenario_toml: variant.case.to_toml(),
+            scenario_toml: without_secrets(variant.case.to_toml()),
             changed_settings: changed_settings(&variant.case, registry.protocols()),
             ..Origin::default()
         };

@@ -3,6 +3,7 @@
 mod connection;
 mod launch;
 mod link;
+mod login;
 mod merge;
 mod queries;
 mod reachability;

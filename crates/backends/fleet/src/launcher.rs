@@ -96,9 +96,15 @@ impl Launcher {
     }
 }
 
-/// Never prompt, fail fast on unreachable hosts, and leave no ssh in the background.
-const SSH_UNATTENDED: [&str; 5] =
-    ["-T", "-oBatchMode=yes", "-oConnectTimeout=10", "-oControlPersist=no", "-oRemoteCommand=none"];
+/// Never prompt, say why a login fails, fail fast on unreachable hosts, and leave no ssh in the background.
+const SSH_UNATTENDED: [&str; 6] = [
+    "-T",
+    "-oBatchMode=yes",
+    "-oLogLevel=INFO",
+    "-oConnectTimeout=10",
+    "-oControlPersist=no",
+    "-oRemoteCommand=none",
+];
 
 /// Denies hosts any access to the user's machine, regardless of the ssh configuration. `-k` disables Kerberos
 /// ticket delegation.
@@ -133,10 +139,13 @@ fn split_port(host: &str) -> (String, Option<&str>) {
 }
 
 fn srun(agent: &[&str], number: usize, has_job: bool, options: &[String]) -> AgentCommand {
-    let node = if has_job { format!("--relative={number}") } else { "--exclusive".to_owned() };
+    let relative = format!("--relative={number}");
+    // The coordinator may itself run in a step that holds the job's cores.
+    let node: &[&str] = if has_job { &[&relative, "--overlap"] } else { &["--exclusive"] };
     let options = options.iter().map(String::as_str);
     // Some sites bind each task to one core by default.
-    let words = ["srun", "--nodes=1", "--ntasks=1", "--cpu-bind=none", &node].into_iter().chain(options);
+    let words =
+        ["srun", "--nodes=1", "--ntasks=1", "--cpu-bind=none"].iter().chain(node).copied().chain(options);
     // `--exclusive` reserves the whole node, but gives its step only one core. A second step gets them all.
     let whole_node: &[&str] = if has_job { &[] } else { &["--", "srun", "--overlap", "--whole"] };
     let words = words.chain(whole_node.iter().copied());
@@ -256,6 +265,6 @@ mod tests {
             line(false),
             format!("{srun} --exclusive --partition=test -- srun --overlap --whole -- rumormill agent")
         );
-        assert_eq!(line(true), format!("{srun} --relative=3 --partition=test -- rumormill agent"));
+        assert_eq!(line(true), format!("{srun} --relative=3 --overlap --partition=test -- rumormill agent"));
     }
 }

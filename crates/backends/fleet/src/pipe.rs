@@ -11,7 +11,7 @@ use std::{
 };
 
 use rumormill_protocol::Error;
-use rustix::process::{Pid, Signal, kill_process, kill_process_group};
+use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, kill_process_group, waitid};
 use tracing::debug;
 
 use crate::{frame::MAX_LINE_BYTES, spawn, upload::OwnExecutable};
@@ -23,6 +23,9 @@ const EXIT_CHECK_INTERVAL: Duration = Duration::from_millis(5);
 
 /// The coordinator shows at most this much of a host's standard error.
 const MAX_LOG_BYTES: u64 = 16 << 20;
+
+/// How many lines of it are kept to explain a failure.
+const LAST_LINES: usize = 8;
 
 /// How to start one agent.
 pub struct AgentSpawner {
@@ -50,7 +53,7 @@ pub struct AgentProcess {
     /// Name of the agent's host.
     host: String,
     /// The thread running [`forward_stderr`].
-    log: Option<JoinHandle<String>>,
+    log: Option<JoinHandle<Vec<String>>>,
     /// The executable to upload if the host requests it.
     pub(crate) program: Option<Arc<OwnExecutable>>,
 }
@@ -69,9 +72,9 @@ impl AgentProcess {
         Ok(process)
     }
 
-    /// Stops the process and returns its last stderr line that is not a hint, which usually explains a
+    /// Stops the process and returns its last stderr lines that are not hints, which usually explain a
     /// failure.
-    pub(crate) fn finish(&mut self) -> String {
+    pub(crate) fn finish(&mut self) -> Vec<String> {
         self.terminate();
 
         let log = self.log.take();
@@ -80,13 +83,26 @@ impl AgentProcess {
             if begun.elapsed() > END_TIMEOUT {
                 debug!(host = self.host, "killing an agent process that ignored SIGTERM");
                 kill_group(&mut self.child);
-                return String::new();
+                return Vec::new();
             }
             thread::sleep(EXIT_CHECK_INTERVAL);
         }
 
         debug!(host = self.host, status = ?self.child.try_wait(), "agent process exited");
         log.and_then(|log| log.join().ok()).unwrap_or_default()
+    }
+
+    /// Kills the process with its children if one of them waits for the terminal, and returns whether it did. The
+    /// kernel stops the whole group for that, because it runs in the background.
+    pub(crate) fn kill_if_prompting(&mut self) -> bool {
+        let options = WaitIdOptions::STOPPED | WaitIdOptions::NOHANG;
+        let status = waitid(WaitId::Pid(Pid::from_child(&self.child)), options).ok().flatten();
+        let signal = status.and_then(|status| status.stopping_signal());
+        let is_prompting = [Signal::TTIN, Signal::TTOU].iter().any(|own| Some(own.as_raw()) == signal);
+        if is_prompting {
+            kill_group(&mut self.child);
+        }
+        is_prompting
     }
 
     /// Returns the exit status if the process has exited.
@@ -118,10 +134,10 @@ pub(crate) fn kill_group(child: &mut Child) {
 
 /// Reads `stream` to EOF and logs its lines, truncating long lines and excessive output.
 ///
-/// Returns the last line that is not a hint, because a failing agent prints its hints after the error.
-fn forward_stderr(mut stream: impl Read, log: impl Fn(&str)) -> String {
+/// Returns the last lines that are not hints, because a failing agent prints its hints after the error.
+fn forward_stderr(mut stream: impl Read, log: impl Fn(&str)) -> Vec<String> {
     let mut shown = BufReader::new(stream.by_ref().take(MAX_LOG_BYTES));
-    let mut last = String::new();
+    let mut last = Vec::new();
     let mut line = Vec::new();
     while let Ok(1..) = shown.by_ref().take(MAX_LINE_BYTES).read_until(b'\n', &mut line) {
         // Trim the carriage return that ssh appends.
@@ -131,8 +147,9 @@ fn forward_stderr(mut stream: impl Read, log: impl Fn(&str)) -> String {
 
         // The label may be wrapped in color codes.
         let is_hint = text.split_whitespace().next().is_some_and(|label| label.contains("hint:"));
-        if !is_hint {
-            text.clone_into(&mut last);
+        if !is_hint && !text.is_empty() {
+            last.push(text.to_owned());
+            last.drain(..last.len().saturating_sub(LAST_LINES));
         }
 
         if !line.ends_with(b"\n") && shown.skip_until(b'\n').is_err() {
@@ -154,13 +171,13 @@ mod tests {
     #[test]
     fn an_endless_line_is_truncated() {
         let last = forward_stderr(io::repeat(b'x').take(4_000_000), |line| assert!(line.len() <= 4_096));
-        assert_eq!(last.len(), 4_096);
+        assert_eq!(last, ["x".repeat(4_096)]);
     }
 
     #[test]
     fn the_error_is_returned_rather_than_its_hints() {
         for stderr in ["banner\nerror: a\n", "banner\r\nerror: a\r\nhint: b\r\nhint: c\r\n"] {
-            assert_eq!(forward_stderr(stderr.as_bytes(), |_| ()), "error: a");
+            assert_eq!(forward_stderr(stderr.as_bytes(), |_| ()), ["banner", "error: a"]);
         }
     }
 }

@@ -10,12 +10,12 @@ use std::{
     net::{IpAddr, SocketAddr},
 };
 
-use counters::{InterfaceCounters, LOOPBACK, counter, counter_in_list, find_device};
+use counters::{Device, counter, counter_in_list, find_devices, loopback_drops, sent_bytes};
 
 /// Reads the kernel's counters for one cluster.
 pub(crate) struct KernelCounterReader {
-    /// The name of the cluster's interface, if known.
-    device: Option<String>,
+    /// The interfaces through which the nodes send. Empty if they are unknown.
+    devices: Vec<Device>,
     cluster_addresses: BTreeSet<SocketAddr>,
     drops_at_start: u64,
     /// Cached drop counts of the cluster's sockets. Listing 10,000 sockets takes 50 ms, so they are refreshed
@@ -26,14 +26,16 @@ pub(crate) struct KernelCounterReader {
 
 impl KernelCounterReader {
     pub(crate) fn begin(host: IpAddr, cluster_addresses: BTreeSet<SocketAddr>) -> Self {
-        let mut watch = Self::new(find_device(host, &table("route"), &table("if_inet6")), cluster_addresses);
+        let peers = cluster_addresses.iter().map(SocketAddr::ip).collect();
+        let names = find_devices(host, &peers, &table("route"), &table("if_inet6"));
+        let mut watch = Self::new(names.into_iter().map(Device::named).collect(), cluster_addresses);
         watch.drops_at_start = watch.drops();
         watch
     }
 
-    const fn new(device: Option<String>, cluster_addresses: BTreeSet<SocketAddr>) -> Self {
+    const fn new(devices: Vec<Device>, cluster_addresses: BTreeSet<SocketAddr>) -> Self {
         Self {
-            device,
+            devices,
             cluster_addresses,
             drops_at_start: 0,
             socket_drops: BTreeMap::new(),
@@ -41,10 +43,10 @@ impl KernelCounterReader {
         }
     }
 
-    /// The bytes that the cluster's interface has sent since it came up, with IP and UDP headers. `None` if
+    /// The bytes that the cluster's interfaces have sent since they came up, with IP and UDP headers. `None` if
     /// unknown.
     pub(crate) fn sent_wire_bytes(&self) -> Option<u64> {
-        Some(self.device(&table("dev"))?.sent_bytes)
+        sent_bytes(&self.devices, &table("dev"))
     }
 
     /// Packets dropped since the start because a socket buffer or the receive queue was full. 0 if unknown.
@@ -66,19 +68,7 @@ impl KernelCounterReader {
             self.socket_drops = sockets::drops(&table("udp"), &table("udp6"), &self.cluster_addresses);
         }
 
-        self.socket_drops.values().sum::<u64>()
-            + self.device(&table("dev")).map_or(0, |device| device.dropped)
-    }
-
-    /// Returns the counters of the cluster's interface plus loopback, which carries traffic within the host.
-    fn device(&self, dev: &str) -> Option<InterfaceCounters> {
-        let name = self.device.as_ref()?;
-        let device = InterfaceCounters::parse(name, dev)?;
-        if name == LOOPBACK {
-            Some(device)
-        } else {
-            Some(device.plus(&InterfaceCounters::parse(LOOPBACK, dev)?))
-        }
+        self.socket_drops.values().sum::<u64>() + loopback_drops(&table("dev"))
     }
 }
 
@@ -91,17 +81,13 @@ fn table(name: &str) -> String {
 mod tests {
     use super::*;
 
-    const DEV: &str = "head\nhead\n    lo: 1 2 0 0 0 0 0 0 3000 40 0 0 0 0 0 0\n  \
-        eth0: 1 2 0 0 0 0 0 0 1140 10 0 0 0 0 0 0\n";
-
     fn socket(port: u16, drops: u32) -> String {
         format!("  101: 00000000:{port:04X} 00000000:0000 07 0:0 00:0 0 0 0 9 2 ffff {drops}\n")
     }
 
     #[test]
     fn our_sockets_are_listed_again_only_after_a_receive_error() {
-        let mut watch =
-            KernelCounterReader::new(Some("lo".into()), BTreeSet::from([SocketAddr::from(([0; 4], 7))]));
+        let mut watch = KernelCounterReader::new(Vec::new(), BTreeSet::from([SocketAddr::from(([0; 4], 7))]));
         let mut drops = |errors: u32, drops| {
             watch.read_drops(|name| match name {
                 "snmp" => format!("Udp: NoPorts InErrors\nUdp: 3 {errors}\n"),
@@ -111,12 +97,5 @@ mod tests {
         };
 
         assert_eq!([drops(2, 2), drops(2, 19), drops(19, 19)], [2, 2, 19]);
-    }
-
-    #[test]
-    fn packets_between_nodes_of_one_host_count_on_the_loopback_interface() {
-        let watch = KernelCounterReader::new(Some("eth0".into()), BTreeSet::new());
-        assert_eq!(watch.device(DEV).map(|device| device.sent_bytes), Some(3_000 + 1_140 - 10 * 14));
-        assert_eq!(watch.device(""), None);
     }
 }

@@ -12,7 +12,7 @@ use std::{
 };
 
 use rumormill_coordinator::log_name;
-use rumormill_protocol::{NodeId, Time};
+use rumormill_protocol::{NodeId, Time, secret::Secrets};
 
 use crate::{
     host::VirtualHost, line_kind::LineKind, pattern::Pattern, priority::raise_priority, recipe::Recipe,
@@ -43,13 +43,16 @@ pub(crate) struct LogReader {
     epoch: Instant,
     patterns: Arc<[(LineKind, Pattern)]>,
     directory: PathBuf,
+    /// The program may print them, but they must not be stored.
+    pub(crate) secrets: Secrets,
     lines: Sender<LogLine>,
 }
 
 impl LogReader {
     /// Creates a reader that stores logs in `directory`.
     pub(crate) fn new(epoch: Instant, recipe: &Recipe, directory: &Path, lines: Sender<LogLine>) -> Self {
-        Self { epoch, patterns: recipe.patterns().into(), directory: directory.to_owned(), lines }
+        let secrets = Secrets::among(&recipe.node);
+        Self { epoch, patterns: recipe.patterns().into(), directory: directory.to_owned(), secrets, lines }
     }
 
     /// Returns the path of a node's log.
@@ -114,7 +117,7 @@ impl LogReader {
             }
 
             if stored_bytes < MAX_LOG_BYTES {
-                let timed = with_timestamps(at, &text);
+                let timed = with_timestamps(at, &self.secrets.hide(&text));
                 stored_bytes += timed.len() as u64;
                 // If the disk is full, the log is incomplete, but the run continues.
                 let _ = log.write_all(timed.as_bytes());
@@ -176,24 +179,25 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_last_line_needs_no_newline() {
+    fn a_log_has_no_secrets_and_its_last_line_needs_no_newline() {
         let work_dir = tempfile::tempdir().expect("a temporary directory");
         let (lines, _receiver) = std::sync::mpsc::channel();
         let reader = LogReader {
             epoch: Instant::now(),
             patterns: [].into(),
             directory: work_dir.path().to_owned(),
+            secrets: Secrets::among([(&"token".to_owned(), &"hunter2".to_owned())]),
             lines,
         };
 
         let (output, mut program) = io::pipe().expect("the system has pipes");
-        program.write_all(b"ready\npanic").expect("the pipe has room");
+        program.write_all(b"ready\ntoken=hunter2\npanic").expect("the pipe has room");
         drop(program);
         let log = File::create(reader.file("n0")).expect("the directory is writable");
         reader.read(NodeId(0), 0, output, log);
 
         let text = tail(&reader.file("n0"));
         let words: Vec<_> = text.lines().filter_map(|line| line.split(' ').nth(1)).collect();
-        assert_eq!(words, ["ready", "panic"]);
+        assert_eq!(words, ["ready", "token=<redacted>", "panic"]);
     }
 }

@@ -72,7 +72,7 @@ impl RunContext {
         let response = run_command(host, Path::new(&values.directory), &values.environment, &line, body);
         if let Err(error) = &response {
             // Keep the note short, because our errors quote only the tail of the log.
-            let error = error.to_string();
+            let [line, error] = [&line, &error.to_string()].map(|text| self.reader.secrets.hide(text));
             let why = error.lines().rfind(|line| !line.trim().is_empty()).unwrap_or_default();
             debug!(node = host.name, "the command \"{line:.80}\" failed: {why}");
             self.reader

@@ -10,7 +10,7 @@ use rumormill_protocol::{Error, Observations, Subject, subject::History};
 use rumormill_results::{
     Environment, Labels, Point, Problem, Run, Severity::Warning, code, problem_if, try_duration, try_warm_up,
 };
-use rumormill_scenario::{Case, Mode, Phases, changed_settings, unused_keys};
+use rumormill_scenario::{Case, Mode, Phases, changed_settings, unused_keys, without_secrets};
 
 use crate::{
     Backend, BootedCluster, Cluster, NodeFactory, Progress, Registry, ResourceNeeds, Settling,
@@ -152,7 +152,8 @@ impl Variant {
         let mut run = self.measure(progress)?;
 
         let origin = &mut run.origin;
-        origin.scenario_toml = comparison::header(slice::from_ref(self)) + &self.case.to_toml_of_run();
+        origin.scenario_toml =
+            comparison::header(slice::from_ref(self)) + &without_secrets(self.case.to_toml_of_run());
         origin.changed_settings = changed_settings(&self.case, registry.protocols());
         origin.machine = Environment {
             socket_receive_buffer_bytes: origin.machine.socket_receive_buffer_bytes,

@@ -19,6 +19,8 @@ mod output;
 mod parse;
 mod protocol;
 mod random;
+#[doc(hidden)]
+pub mod secret;
 mod serde_message;
 pub mod settings;
 mod spec;

@@ -94,6 +94,9 @@ pub struct Origin {
     pub machine: Environment,
     /// The hash of all inputs, by which `--resume` recognizes a finished run.
     pub fingerprint: Option<String>,
+    /// The same for all runs that came from one version of a library, as far as `--resume` can tell.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub library_version: Option<String>,
 }
 
 /// The samples of a distribution.

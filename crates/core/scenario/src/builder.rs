@@ -25,7 +25,7 @@ use std::{
 };
 
 use humantime::format_duration;
-use rumormill_protocol::{Error, Subject};
+use rumormill_protocol::{Error, Subject, secret::redact};
 use toml::{Table, Value};
 
 use crate::{
@@ -36,6 +36,7 @@ use crate::{
         built_in::presets,
         network::FILE_EXPECTED,
         phases,
+        secrets::without_secrets,
         sizes::WRITE_BYTES,
         syntax::paths::{self, invalid_value},
     },
@@ -193,7 +194,7 @@ impl ScenarioBuilder {
         let text = text.trim();
 
         if path.split('.').any(str::is_empty) {
-            return Err(Error::input(format!("invalid setting `{}`", setting.escape_debug()))
+            return Err(Error::input(format!("invalid setting `{}`", redact(setting).escape_debug()))
                 .hint("expected `key=value`, such as `node.fanout=4`"));
         }
         if path.split('.').count() > MAX_DEPTH {
@@ -251,9 +252,9 @@ impl ScenarioBuilder {
             .push(Table::from_iter([("at".to_owned(), at)]).into());
     }
 
-    /// Serializes the explicitly set keys as TOML.
+    /// Serializes the explicitly set keys as TOML, without secrets.
     pub fn to_toml(&self) -> String {
-        self.explicit.to_string()
+        without_secrets(self.explicit.to_string())
     }
 
     /// Sets a key in one fault, stage or write. `number` is 1-based, and optional if the list has one entry.

@@ -35,6 +35,7 @@ pub use settings::{
     node::{ProtocolSettings, RUMORMILL},
     phases::Phases,
     run::{BackendKind, Clock, Fidelity, RunSettings},
+    secrets::without_secrets,
     stages::WriteStage,
     syntax::{
         link_rate::{ParseRateError, Rate},

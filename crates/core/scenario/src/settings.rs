@@ -13,6 +13,7 @@ pub(crate) mod network;
 pub(crate) mod node;
 pub(crate) mod phases;
 pub(crate) mod run;
+pub(crate) mod secrets;
 pub(crate) mod sizes;
 pub(crate) mod stages;
 pub(crate) mod syntax;

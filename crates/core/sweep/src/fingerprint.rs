@@ -50,8 +50,8 @@ fn describe(run: PlannedRun<'_>) -> String {
     format!("{text}{}\n{}\n{}", variant.name, variant.backend, variant.command().unwrap_or_default())
 }
 
-/// The files that define an external node: its recipe, or the files named in the `--library` command. Their
-/// own dependencies are not tracked.
+/// The files that define an external node: its recipe, or the files named in the `--library` command. For
+/// a library's other files, see [`replay`](crate::replay).
 fn code_files(run: PlannedRun<'_>) -> Vec<PathBuf> {
     let variant = run.variant;
     let mut words = variant.command().and_then(shlex::split).unwrap_or_default();

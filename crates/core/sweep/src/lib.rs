@@ -7,6 +7,7 @@ mod destination;
 pub mod files;
 mod fingerprint;
 mod plan;
+mod replay;
 mod resume;
 mod run;
 mod schedule;

@@ -33,8 +33,8 @@ pub(crate) fn latest_directory(
     let has_reusable_run = |path: &Path| {
         let runs = summary::read(path).ok().flatten().unwrap_or_default().runs;
         runs.iter()
-            .filter_map(|run| saved_fingerprint(&path.join(&run.directory)))
-            .any(|found| fingerprints.contains(&found))
+            .filter_map(|run| finished_run(&path.join(&run.directory)))
+            .any(|(found, _)| fingerprints.contains(&found))
     };
     let is_continued = |unfinished: &RunDirectory| {
         read_text_inside(unfinished.path(), SCENARIO).is_ok_and(|saved| saved == scenario)
@@ -47,6 +47,15 @@ pub(crate) fn latest_directory(
         .unwrap_or_else(|| RunDirectory::existing(out_dir.path()))
 }
 
+/// The directories of all runs that the `earlier` result has, including those that were set aside.
+pub(crate) fn run_directories(out_dir: &RunDirectory, earlier: &Summary) -> Vec<PathBuf> {
+    let listed = earlier.runs.iter().map(|run| out_dir.path().join(&run.directory));
+    listed.chain(inventory::unused_runs(out_dir.path())).collect()
+}
+
+/// Returns the fingerprint of the run in a directory, unless it can't be reused.
+pub(crate) type Identify<'a> = &'a dyn Fn(&Path) -> Option<Hash>;
+
 /// Clears away all files of the `earlier` result, except `summary.json` and the runs that are planned under
 /// the same name.
 pub(crate) fn clear(
@@ -54,11 +63,12 @@ pub(crate) fn clear(
     earlier: &Summary,
     directories: &[PathBuf],
     fingerprints: &[Hash],
+    identify: Identify<'_>,
 ) -> Result<(), Error> {
     let planned: HashMap<_, _> = directories.iter().zip(fingerprints).collect();
     for run in &earlier.runs {
         let directory = out_dir.path().join(&run.directory);
-        if saved_fingerprint(&directory).is_some_and(|found| planned.get(&directory) == Some(&&found)) {
+        if identify(&directory).is_some_and(|found| planned.get(&directory) == Some(&&found)) {
             continue;
         }
 
@@ -90,6 +100,7 @@ pub(crate) fn restore(
     out_dir: &RunDirectory,
     directories: &[PathBuf],
     fingerprints: &[Hash],
+    identify: Identify<'_>,
 ) -> Result<usize, Error> {
     let mut missing: HashMap<_, _> = fingerprints
         .iter()
@@ -98,7 +109,7 @@ pub(crate) fn restore(
         .collect();
 
     for directory in inventory::unused_runs(out_dir.path()) {
-        if let Some(target) = saved_fingerprint(&directory).and_then(|found| missing.remove(&found)) {
+        if let Some(target) = identify(&directory).and_then(|found| missing.remove(&found)) {
             RunDirectory::existing(&directory).move_into(&RunDirectory::existing(target))?;
         }
     }
@@ -112,18 +123,21 @@ pub(crate) fn restore(
     Ok(remaining)
 }
 
-/// The run in a directory, if it has finished and everything that a summary needs of it is intact.
-pub(crate) fn finished_run(directory: &Path) -> Option<Run> {
+/// The run in a directory with its fingerprint, if it has finished and everything that a summary needs of it is
+/// intact.
+pub(crate) fn finished_run(directory: &Path) -> Option<(Hash, Run)> {
     let mut run = result::read(&directory.join(RESULT)).ok()?;
     result::load_recording(&mut run, directory).ok()?;
+    let fingerprint = Hash::from_hex(run.origin.fingerprint.as_ref()?).ok()?;
 
     let Recording { histograms, series, .. } = &run.recording;
     let has_files = !series.is_empty() && histograms.iter().next().is_some();
-    (has_files && !run.verdict.unfinished).then_some(run)
+    (has_files && !run.verdict.unfinished).then_some((fingerprint, run))
 }
 
-fn saved_fingerprint(directory: &Path) -> Option<Hash> {
-    Hash::from_hex(finished_run(directory)?.origin.fingerprint?).ok()
+/// Whether a run isn't valid, but may be the next time. A simulation would only end in the same way.
+pub(crate) fn is_worth_repeating(run: &Run) -> bool {
+    run.verdict.status.is_distorted() && run.event_hash.is_none()
 }
 
 /// A path in `parent` that doesn't exist yet and is named after `run`.

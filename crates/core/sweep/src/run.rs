@@ -2,6 +2,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    path::Path,
     time::{Duration, Instant},
 };
 
@@ -15,6 +16,7 @@ use crate::{
     files::{OverwritePolicy, inventory::UNUSED_RUNS_DIR, summary},
     fingerprint,
     plan::{Plan, PlannedRun},
+    replay::LibraryVersions,
     resume,
     schedule::{self, Task},
 };
@@ -35,6 +37,7 @@ pub fn measure_and_save(
     let mut sweep = Sweep {
         draft: destination.begin(&plan.file, &fingerprints)?,
         fingerprints,
+        libraries: LibraryVersions::default(),
         variants: plan.variants,
         builder: plan.builder(),
         finished_runs: 0,
@@ -49,7 +52,7 @@ pub fn measure_and_save(
         waiting.push(Task { run, directory: sweep.draft.prepare(entry)? });
     }
     if destination.existing == OverwritePolicy::Resume {
-        waiting = sweep.resume(waiting, progress)?;
+        waiting = sweep.resume(plan, waiting, progress)?;
     }
 
     let ended =
@@ -77,6 +80,7 @@ struct Sweep<'a> {
     draft: Draft<'a>,
     /// Indexed by run.
     fingerprints: Vec<Hash>,
+    libraries: LibraryVersions,
     variants: &'a [Variant],
     builder: SummaryBuilder,
     finished_runs: usize,
@@ -93,25 +97,37 @@ impl<'a> Sweep<'a> {
     /// Collects the runs that can be reused, and returns the others.
     fn resume(
         &mut self,
+        plan: &Plan<'_>,
         tasks: Vec<Task<'a>>,
         progress: &mut dyn SweepProgress,
     ) -> Result<Vec<Task<'a>>, Error> {
         let Ok(Some(earlier)) = summary::read(self.draft.directory.path()) else { return Ok(tasks) };
+        let saved = resume::run_directories(&self.draft.directory, &earlier);
+        self.libraries = LibraryVersions::check(plan, &self.fingerprints, saved, progress)?;
+        let identify = |directory: &Path| {
+            let (fingerprint, run) = resume::finished_run(directory)?;
+            (!self.libraries.is_outdated(fingerprint, &run)).then_some(fingerprint)
+        };
+
         self.builder.continue_from(&earlier);
         let directories: Vec<_> = tasks.iter().map(|task| task.directory.clone()).collect();
 
         // The summary lists the files that we may delete. Remove the old runs before rewriting it, and add
         // the new ones afterward, so that a crash leaves no unlisted files.
-        resume::clear(&self.draft.directory, &earlier, &directories, &self.fingerprints)?;
+        resume::clear(&self.draft.directory, &earlier, &directories, &self.fingerprints, &identify)?;
         self.draft.checkpoint(&self.builder.summary())?;
-        let unused = resume::restore(&self.draft.directory, &directories, &self.fingerprints)?;
+        let unused = resume::restore(&self.draft.directory, &directories, &self.fingerprints, &identify)?;
 
         let mut waiting = Vec::new();
+        let mut invalid_runs = 0;
         for task in tasks {
-            let fingerprint = Some(self.fingerprints[task.run.index].to_string());
-            match resume::finished_run(&task.directory).filter(|run| run.origin.fingerprint == fingerprint) {
-                Some(measurement) => self.add(task.run, &measurement),
-                None => waiting.push(task),
+            let planned = self.fingerprints[task.run.index];
+            match resume::finished_run(&task.directory).filter(|(found, _)| *found == planned) {
+                Some((_, run)) if !resume::is_worth_repeating(&run) => self.add(task.run, &run),
+                other => {
+                    invalid_runs += u64::from(other.is_some());
+                    waiting.push(task);
+                }
             }
         }
         self.draft.checkpoint(&self.builder.summary())?;
@@ -121,6 +137,9 @@ impl<'a> Sweep<'a> {
             self.finished_runs,
             self.fingerprints.len()
         ));
+        if invalid_runs > 0 {
+            progress.notify(&format!("repeating {}", pluralize(invalid_runs, "invalid run", "invalid runs")));
+        }
         if unused > 0 {
             let runs = pluralize(unused as u64, "earlier run", "earlier runs");
             let directory = self.draft.directory.path().join(UNUSED_RUNS_DIR);
@@ -155,6 +174,8 @@ impl<'a> Sweep<'a> {
         }
 
         measurement.origin.fingerprint = Some(self.fingerprints[run.index].to_string());
+        measurement.origin.library_version =
+            run.variant.command().and_then(|command| self.libraries.of_new_run(command, &measurement));
         self.draft.save_run(self.builder.outline(), run.index, measurement)
     }
 

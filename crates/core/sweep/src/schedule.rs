@@ -28,6 +28,7 @@ use self::{
 use crate::plan::{Plan, PlannedRun};
 
 /// A run with its directory.
+#[derive(Clone)]
 pub(crate) struct Task<'a> {
     pub(crate) run: PlannedRun<'a>,
     pub(crate) directory: PathBuf,
@@ -50,7 +51,7 @@ impl Task<'_> {
 
     /// The rough cost of the run relative to others, which is above 0. It orders and weights the runs, but is
     /// too crude to predict their duration.
-    fn cost(&self) -> f64 {
+    pub(crate) fn cost(&self) -> f64 {
         let variant = self.run.variant;
         let seconds = variant.case.expected_duration().as_secs_f64();
         if variant.case.mode().is_real_time() {

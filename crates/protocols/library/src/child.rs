@@ -47,9 +47,6 @@ const EXIT_TIMEOUT: Duration = Duration::from_secs(1);
 /// Number of stderr lines to quote in an error.
 const LAST_LINES: usize = 5;
 
-/// Maximum length of a quoted line, in characters.
-pub(crate) const MAX_QUOTED_CHARS: usize = 200;
-
 /// The process groups of all running libraries.
 static GROUPS: Mutex<BTreeSet<i32>> = Mutex::new(BTreeSet::new());
 
@@ -237,8 +234,7 @@ impl ChildProcess {
 
         let stderr_tail = self.stderr_tail.lock().unwrap_or_else(PoisonError::into_inner);
         let stderr_tail = String::from_utf8_lossy(&stderr_tail);
-        let lines: Vec<_> =
-            stderr_tail.lines().map(|line| line.chars().take(MAX_QUOTED_CHARS).collect()).collect();
+        let lines: Vec<_> = stderr_tail.lines().map(str::to_owned).collect();
         ExitReport { status, last_lines: lines[lines.len().saturating_sub(LAST_LINES)..].to_vec() }
     }
 

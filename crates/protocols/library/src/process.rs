@@ -11,12 +11,13 @@ use std::{
 
 use rumormill_protocol::{
     Dot, Error, ErrorKind, Key, NodeId, Observations, RuntimeFailure, RuntimeFailureKind, Time,
+    secret::Secrets,
 };
 use tracing::debug;
 
 use crate::{
     InterruptCheck,
-    child::{ChildProcess, ExitReport, MAX_QUOTED_CHARS, ReadError},
+    child::{ChildProcess, ExitReport, ReadError},
     lines::{LibraryLine, NodeOutput, parse},
 };
 
@@ -27,6 +28,9 @@ const VERSION: u32 = 1;
 const MAX_STALLED_RESPONSES: usize = 10_000;
 /// Extra allowance per node, because a library may respond once for each node that acts.
 const STALLED_RESPONSES_PER_NODE: usize = 100;
+
+/// Maximum length of a quoted line, in characters.
+const MAX_QUOTED_CHARS: usize = 200;
 
 /// Capabilities that a library declares at startup.
 #[derive(Clone)]
@@ -101,6 +105,7 @@ pub(crate) struct LibraryProcess {
     /// `None` if the process failed to start or has been stopped.
     child: Option<ChildProcess>,
     nodes: usize,
+    secrets: Secrets,
     pub(crate) now: Time,
     /// Whether any input has been sent since the last response.
     has_input: bool,
@@ -149,6 +154,7 @@ impl LibraryProcess {
             adapter: Arc::clone(adapter),
             child,
             nodes,
+            secrets: Secrets::among(settings.iter().map(|(name, value)| (name, value))),
             now: Time::ZERO,
             has_input: false,
             stalled_responses: 0,
@@ -233,8 +239,7 @@ impl LibraryProcess {
                     return self.fail(RuntimeFailureKind::Unusable, &why);
                 }
                 None => {
-                    let shown: String = line.chars().take(MAX_QUOTED_CHARS).collect();
-                    let why = format!("printed an invalid line: `{}`", shown.escape_debug());
+                    let why = format!("printed an invalid line: `{}`", self.quote(&line).escape_debug());
                     return self.fail(RuntimeFailureKind::Unusable, &why);
                 }
             }
@@ -255,6 +260,11 @@ impl LibraryProcess {
         }
     }
 
+    /// The part of a line of output that an error may show.
+    fn quote(&self, line: &str) -> String {
+        self.secrets.hide(line).chars().take(MAX_QUOTED_CHARS).collect()
+    }
+
     /// Stops the process and records the failure, along with its stderr tail and, for a crash, its
     /// status.
     fn fail(&mut self, mut kind: RuntimeFailureKind, why: &str) {
@@ -268,7 +278,8 @@ impl LibraryProcess {
             *exit_status = Some(status);
         }
         if !last_lines.is_empty() {
-            message += &format!("; stderr: {}", last_lines.join(" / "));
+            let quoted: Vec<_> = last_lines.iter().map(|line| self.quote(line)).collect();
+            message += &format!("; stderr: {}", quoted.join(" / "));
         }
 
         let error = Error::failed(message);

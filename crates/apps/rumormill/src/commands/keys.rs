@@ -243,7 +243,8 @@ mod tests {
     #[test]
     fn no_built_in_key_is_redacted_as_a_secret() {
         for key in keys(crate::standard_registry().protocols()) {
-            assert!(!rumormill_results::is_secret(&key.path), "{}", key.path);
+            let value = key.default.as_deref().unwrap_or("1");
+            assert_eq!(rumormill_protocol::secret::redact_value(&key.path, value), value, "{}", key.path);
         }
     }
 

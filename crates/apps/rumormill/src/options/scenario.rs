@@ -11,7 +11,7 @@ use itertools::Itertools;
 use rumormill_coordinator::Registry;
 use rumormill_input::{read_trace, read_values};
 use rumormill_node::SyncStrategy;
-use rumormill_protocol::{Error, parse_bytes_per_second};
+use rumormill_protocol::{Error, parse_bytes_per_second, secret::redact};
 use rumormill_scenario::{DeclaredProtocol, RUMORMILL, ScenarioBuilder, TraceWindow, presets};
 use rumormill_sweep::files::{read_scenario, read_text, read_text_inside, result::SCENARIO};
 
@@ -167,10 +167,11 @@ impl ScenarioOptions {
             .chain(self.set.iter().map(|setting| format!("--set {setting}")))
             .find(|option| lists::items(option).len() > 1)
         {
-            Some(option) => {
-                Err(Error::input(format!("{option}: this command doesn't support parameter sweeps"))
-                    .hint("pass a single value, or use `run`, `compare` or `load`"))
-            }
+            Some(option) => Err(Error::input(format!(
+                "{}: this command doesn't support parameter sweeps",
+                redact(&option)
+            ))
+            .hint("pass a single value, or use `run`, `compare` or `load`")),
             None => Ok(()),
         }
     }
@@ -218,7 +219,7 @@ impl ScenarioOptions {
         }
 
         for setting in settings {
-            set_value_or_list(builder, &format!("--set {setting}"), setting)?;
+            set_value_or_list(builder, &format!("--set {}", redact(setting)), setting)?;
         }
 
         if self.interval.is_some() {
@@ -489,7 +490,7 @@ pub(super) fn set_value_or_list(
 
 /// Applies a setting such as `seed=3`. Errors are prefixed with `option`, the argument as the user typed it.
 pub(crate) fn set(builder: &mut ScenarioBuilder, option: &str, setting: &str) -> Result<(), Error> {
-    tracing::debug!(option, setting, "setting a scenario key");
+    tracing::debug!(option, setting = redact(setting), "setting a scenario key");
     builder.set(setting).map_err(|error| error.context(option))
 }
 

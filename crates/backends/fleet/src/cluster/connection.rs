@@ -199,9 +199,15 @@ impl Connection {
             && !self.is_silent(wait_policy)
     }
 
-    /// Stops the launcher process and returns its last stderr line that is not a hint.
-    pub(super) fn finish_process(&mut self) -> String {
+    /// Stops the launcher process and returns its last stderr lines that are not hints.
+    pub(super) fn finish_process(&mut self) -> Vec<String> {
         self.process.as_mut().map(AgentProcess::finish).unwrap_or_default()
+    }
+
+    /// Kills the launcher process if it waits for the terminal before the agent has answered, and returns whether
+    /// it did.
+    pub(super) fn kill_if_prompting(&mut self) -> bool {
+        !self.is_open() && self.process.as_mut().is_some_and(AgentProcess::kill_if_prompting)
     }
 
     /// The estimator for the agent's clock offset from the coordinator.

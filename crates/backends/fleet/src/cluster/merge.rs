@@ -86,6 +86,7 @@ pub(super) fn merge(reports: &[(String, MachineUsage)]) -> MachineUsage {
                 ),
                 other_cpu_fraction: max_of_options(others.other_cpu_fraction, all.other_cpu_fraction),
                 swapped_in_pages: others.swapped_in_pages.max(all.swapped_in_pages),
+                major_faults: others.major_faults.max(all.major_faults),
                 memory_stalled_fraction: max_of_options(
                     others.memory_stalled_fraction,
                     all.memory_stalled_fraction,
@@ -119,6 +120,7 @@ fn merge_machine_usage(reports: &[&MachineUsage]) -> MachineUsage {
         machine_busy_fraction: busy,
         other_cpu_fraction: busy.map(|busy| (busy - own).max(0.0)),
         swapped_in_pages: reports.iter().filter_map(|report| report.swapped_in_pages).max(),
+        major_faults: reports.iter().map(|report| report.major_faults).sum(),
         memory_stalled_fraction: reports
             .iter()
             .filter_map(|report| report.memory_stalled_fraction)

@@ -10,7 +10,11 @@ use std::{
 use rumormill_protocol::Error;
 use rumormill_results::units;
 
-use super::{FleetSpec, WaitPolicy, connection::Connection};
+use super::{
+    FleetSpec, WaitPolicy,
+    connection::Connection,
+    login::{LoginFailure, with_reason},
+};
 use crate::{AgentSpawner, join_errors};
 
 /// By default, a jump host's sshd starts dropping connections at 10 pending logins.
@@ -21,9 +25,6 @@ const LOGIN_SLOT_TIMEOUT: Duration = Duration::from_secs(8);
 
 /// Login attempts per host, with exponential backoff starting at 1 s.
 const LOGIN_TRIES: u32 = 4;
-
-/// ssh errors for which a retry is pointless and might lock the account.
-const FATAL_LOGIN_ERRORS: [&str; 3] = ["Permission denied", "Host key verification failed", "Bad "];
 
 /// How long to wait for more failures after the first, so that one error can list them all.
 const FAILURES_TIMEOUT: Duration = Duration::from_secs(3);
@@ -51,6 +52,8 @@ enum State {
         why: Error,
         at: Instant,
     },
+    /// Not started, because another login was rejected.
+    Skipped,
 }
 
 /// Returns each agent's name and connection. `notify` receives progress messages.
@@ -73,9 +76,12 @@ pub(super) fn start_all(
 
     loop {
         start_due(&mut hosts, spec, epoch)?;
-        hosts.iter_mut().for_each(|host| host.poll(wait_policy));
-        let is_settled =
-            hosts.iter().all(|host| host.is_open() || matches!(host.state, State::Failed { .. }));
+        if hosts.iter_mut().any(|host| host.poll(wait_policy)) {
+            // The hosts may share an account or a jump host, and further logins would get us locked out.
+            let due = hosts.iter_mut().filter(|host| matches!(host.state, State::Due(_)));
+            due.for_each(|host| host.state = State::Skipped);
+        }
+        let is_settled = hosts.iter().all(|host| host.is_open() || host.has_given_up());
         progress.report(&hosts, notify);
 
         if (spec.interrupted)() {
@@ -139,10 +145,10 @@ fn outcome(hosts: Vec<Host>, waited: Option<Duration>) -> Result<Vec<(String, Co
                 continue;
             }
             (State::Failed { why, .. }, _) => why,
+            (State::Skipped, _) | (_, None) => continue,
             (_, Some(waited)) => {
                 Error::failed(format!("no response within {} s", waited.as_secs())).hint("raise `--wait`")
             }
-            (_, None) => continue,
         };
         failures.entry((why.message, why.hints)).or_default().push(host.agent.name);
     }
@@ -167,29 +173,55 @@ impl Host {
         self.connection().is_some_and(Connection::is_open)
     }
 
+    const fn has_given_up(&self) -> bool {
+        matches!(self.state, State::Failed { .. } | State::Skipped)
+    }
+
     fn awaits_login(&self) -> bool {
         self.agent.uses_ssh_login
-            && !matches!(self.state, State::Failed { .. })
+            && !self.has_given_up()
             && !self.connection().is_some_and(Connection::has_output)
     }
 
-    /// Checks for failure and schedules a retry if one might help.
-    fn poll(&mut self, wait_policy: &WaitPolicy) {
-        let State::Started { connection, .. } = &mut self.state else { return };
-        let Err(mut why) = connection.next_reply(Duration::ZERO, wait_policy) else { return };
+    /// Checks for failure and schedules a retry if one might help. Returns whether its login was just rejected.
+    fn poll(&mut self, wait_policy: &WaitPolicy) -> bool {
+        let State::Started { connection, .. } = &mut self.state else { return false };
+        if connection.kill_if_prompting() {
+            self.fail(prompt_error(self.agent.uses_ssh_login));
+            return true;
+        }
+        let Err(why) = connection.next_reply(Duration::ZERO, wait_policy) else { return false };
 
-        let last_line = connection.finish_process();
-        let can_retry = self.awaits_login()
-            && self.tries < LOGIN_TRIES
-            && !FATAL_LOGIN_ERRORS.iter().any(|rejection| last_line.contains(rejection));
-        self.state = if can_retry {
-            State::Due(Instant::now() + Duration::from_secs(1 << (self.tries - 1)))
+        let lines = connection.finish_process();
+        if !self.awaits_login() {
+            self.fail(with_reason(why, lines.last().map(String::as_str)));
+            return false;
+        }
+
+        let failure = LoginFailure::read(&lines);
+        if failure.is_rejection || self.tries == LOGIN_TRIES {
+            self.fail(failure.explain(why));
         } else {
-            if !last_line.is_empty() {
-                why.message += &format!(" ({last_line})");
-            }
-            State::Failed { why, at: Instant::now() }
-        };
+            self.state = State::Due(Instant::now() + Duration::from_secs(1 << (self.tries - 1)));
+        }
+        failure.is_rejection
+    }
+
+    fn fail(&mut self, why: Error) {
+        self.state = State::Failed { why, at: Instant::now() };
+    }
+}
+
+/// `BatchMode` doesn't reach jump hosts and proxies, and `kubectl` has login plugins.
+fn prompt_error(is_ssh: bool) -> Error {
+    if is_ssh {
+        Error::failed(
+            "ssh asked a question on the terminal, probably for a jump host's unknown host key or password",
+        )
+        .hint("run `ssh HOST true` by hand, until it works without a question")
+    } else {
+        Error::failed("the command that starts it asked a question on the terminal")
+            .hint("log in first; `--dry-run -v` prints the command")
     }
 }
 

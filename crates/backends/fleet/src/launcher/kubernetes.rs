@@ -85,7 +85,8 @@ impl Pods {
     /// Builds the `--overrides` for `kubectl run`. The defaults meet the `restricted` Pod Security level.
     fn pod(&self, agent: &[&str], run: &str) -> Value {
         let labels = json!({ "app.kubernetes.io/name": "rumormill-agent", RUN_LABEL: run });
-        let amounts = json!({ "cpu": DEFAULT_CPU, "memory": DEFAULT_MEMORY });
+        let amounts =
+            json!({ "cpu": self.limit("cpu", DEFAULT_CPU), "memory": self.limit("memory", DEFAULT_MEMORY) });
         let mut pod = json!({
             "apiVersion": "v1",
             "spec": {
@@ -132,11 +133,63 @@ impl Pods {
         PodTemplate::from_parts(labels, container).apply(&mut pod);
         pod
     }
+
+    /// The default limit of a resource, unless the template requests more. Kubernetes rejects a lower limit.
+    fn limit(&self, resource: &str, default: &str) -> Value {
+        let default = Value::from(default);
+        let request = self.template.request(resource);
+        request.filter(|request| quantity(request) > quantity(&default)).cloned().unwrap_or(default)
+    }
+}
+
+/// Parses an amount such as `4`, `500m` or `8Gi`.
+fn quantity(amount: &Value) -> Option<f64> {
+    let Some(text) = amount.as_str() else { return amount.as_f64() };
+    let number = text.trim_end_matches(char::is_alphabetic);
+    let suffix = &text[number.len()..];
+    let (prefix, base) = suffix.strip_suffix('i').map_or((suffix, 1e3), |prefix| (prefix, 1_024.0_f64));
+    let power = match prefix {
+        "" => 0,
+        "m" => -1,
+        _ => 1 + "KMGTPE".find(&prefix.to_ascii_uppercase())? as i32,
+    };
+    Some(number.parse::<f64>().ok()? * base.powi(power))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn pods(template: Value) -> Pods {
+        Pods {
+            name: "r".into(),
+            agents: 1,
+            namespace: None,
+            image: None,
+            cpu: None,
+            memory: None,
+            template: template.try_into().expect("a valid template"),
+            start_seconds: 60,
+        }
+    }
+
+    #[test]
+    fn no_limit_is_below_the_templates_request() {
+        for (requests, limits) in [
+            (json!({ "cpu": "4", "memory": "8Gi" }), json!({ "cpu": "4", "memory": "8Gi" })),
+            (json!({ "cpu": 2.5, "memory": "3e9" }), json!({ "cpu": 2.5, "memory": "3e9" })),
+            (json!({ "cpu": "2001m", "memory": "2049Mi" }), json!({ "cpu": "2001m", "memory": "2049Mi" })),
+            (json!({ "cpu": "500m", "memory": "2100M" }), json!({ "cpu": "2", "memory": "2Gi" })),
+            (json!({ "cpu": 16 }), json!({ "cpu": 16, "memory": "2Gi" })),
+        ] {
+            let template = json!({ "spec": { "containers": [{ "resources": { "requests": requests } }] } });
+            let pod = pods(template).pod(&["rumormill", "agent"], "r-1");
+            assert_eq!(
+                pod["spec"]["containers"][0]["resources"],
+                json!({ "requests": requests, "limits": limits })
+            );
+        }
+    }
 
     #[test]
     fn a_template_replaces_the_defaults_and_options_replace_the_template() {
@@ -162,16 +215,7 @@ mod tests {
                 ],
             },
         });
-        let pods = Pods {
-            name: "r".into(),
-            agents: 1,
-            namespace: None,
-            image: None,
-            cpu: Some("500m".into()),
-            memory: None,
-            template: template.try_into().expect("a valid template"),
-            start_seconds: 60,
-        };
+        let pods = Pods { cpu: Some("500m".into()), ..pods(template) };
 
         assert_eq!(pods.namespace_option().as_deref(), Some("--namespace=lab"));
         let pod = pods.pod(&["rumormill", "agent"], "r-1");

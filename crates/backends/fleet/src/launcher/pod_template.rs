@@ -73,19 +73,29 @@ impl PodTemplate {
         self.namespace.as_deref()
     }
 
+    /// The amount of a resource that the agent's container requests.
+    pub(super) fn request(&self, resource: &str) -> Option<&Value> {
+        let mut own = self.containers.iter().rev().filter(|container| is_agent(container));
+        own.find_map(|container| container.get("resources")?.get("requests")?.get(resource))
+    }
+
     /// Patches `pod`, whose first container must be the agent's. Unnamed containers in the template refer to
     /// that one.
     pub(super) fn apply(&self, pod: &mut Value) {
         merge(pod, &self.patch);
         let Some(containers) = pod["spec"]["containers"].as_array_mut() else { return };
         for container in &self.containers {
-            if container.get("name").is_none_or(|name| name == CONTAINER) {
+            if is_agent(container) {
                 merge(&mut containers[0], container);
             } else {
                 containers.push(container.clone().into());
             }
         }
     }
+}
+
+fn is_agent(container: &Map<String, Value>) -> bool {
+    container.get("name").is_none_or(|name| name == CONTAINER)
 }
 
 /// Merges objects key by key. Other values replace the old ones, and `null` removes a key.

@@ -2,33 +2,61 @@
 //!
 //! `procfs` rejects a whole SNMP table if the kernel omits any counter, so we look up ours directly.
 
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::{
+    cmp::Reverse,
+    collections::BTreeSet,
+    fs,
+    net::{IpAddr, Ipv4Addr, Ipv6Addr},
+};
 
 use procfs_core::{
     FromRead,
-    net::{InterfaceDeviceStatus, RouteEntries},
+    net::{InterfaceDeviceStatus, RouteEntries, RouteEntry},
 };
 
-pub(super) const LOOPBACK: &str = "lo";
+const LOOPBACK: &str = "lo";
 
-/// Length of the Ethernet header. All interfaces except loopback count it for each packet.
+/// `ARPHRD_ETHER`, as `/sys/class/net/*/type` prints it.
+const ETHERNET_TYPE: &str = "1";
 const ETHERNET_HEADER_BYTES: u64 = 14;
 
-/// Finds the interface for a local address, given the contents of `/proc/net/route` and `/proc/net/if_inet6`.
-pub(super) fn find_device(address: IpAddr, routes: &str, addresses: &str) -> Option<String> {
-    if address.is_loopback() {
-        return Some(LOOPBACK.into());
-    }
-    match address.to_canonical() {
-        IpAddr::V4(address) => device_by_route(address, routes),
-        IpAddr::V6(address) => device_by_address(address, addresses),
+/// A network interface.
+pub(super) struct Device {
+    name: String,
+    /// What its counters add to each IP packet.
+    header_bytes: u64,
+}
+
+impl Device {
+    pub(super) fn named(name: String) -> Self {
+        // Loopback and tunnels count no header.
+        let kind = fs::read_to_string(format!("/sys/class/net/{name}/type"));
+        let is_ethernet = kind.map_or(name != LOOPBACK, |kind| kind.trim() == ETHERNET_TYPE);
+        Self { name, header_bytes: if is_ethernet { ETHERNET_HEADER_BYTES } else { 0 } }
     }
 }
 
-fn device_by_route(address: Ipv4Addr, routes: &str) -> Option<String> {
-    let RouteEntries(mut routes) = RouteEntries::from_read(routes.as_bytes()).ok()?;
-    routes.retain(|route| address & route.mask == route.destination);
-    routes.into_iter().max_by_key(|route| route.mask).map(|route| route.iface)
+/// Finds the interfaces through which a local address sends to its `peers`, given the contents of `/proc/net/route`
+/// and `/proc/net/if_inet6`. Loopback carries the traffic within the host. Empty if they are unknown.
+pub(super) fn find_devices(
+    address: IpAddr,
+    peers: &BTreeSet<IpAddr>,
+    routes: &str,
+    addresses: &str,
+) -> BTreeSet<String> {
+    let routes = RouteEntries::from_read(routes.as_bytes()).map_or_else(|_| Vec::new(), |routes| routes.0);
+    let device = |peer: &IpAddr| match (peer.to_canonical(), address.to_canonical()) {
+        _ if *peer == address || peer.is_loopback() => Some(LOOPBACK.to_owned()),
+        (IpAddr::V4(peer), _) => device_by_route(peer, &routes),
+        (_, IpAddr::V6(own)) => device_by_address(own, addresses),
+        _ => None,
+    };
+    peers.iter().map(device).collect::<Option<_>>().unwrap_or_default()
+}
+
+fn device_by_route(peer: Ipv4Addr, routes: &[RouteEntry]) -> Option<String> {
+    let matching = routes.iter().filter(|route| peer & route.mask == route.destination);
+    Some(matching.min_by_key(|route| (Reverse(route.mask), route.metrics))?.iface.clone())
 }
 
 /// Finds the interface of an IPv6 address. Each line of `addresses` begins with an address without colons,
@@ -39,27 +67,23 @@ fn device_by_address(address: Ipv6Addr, addresses: &str) -> Option<String> {
     line.split_ascii_whitespace().last().map(str::to_owned)
 }
 
-/// Counters of a network interface since it came up.
-#[derive(Debug, PartialEq, Eq)]
-pub(super) struct InterfaceCounters {
-    /// Without link-layer headers.
-    pub(super) sent_bytes: u64,
-    /// Packets dropped by a full receive queue before they reached a socket.
-    pub(super) dropped: u64,
+/// The bytes that these interfaces have sent, without link-layer headers, given the contents of `/proc/net/dev`.
+pub(super) fn sent_bytes(devices: &[Device], dev: &str) -> Option<u64> {
+    let InterfaceDeviceStatus(all) = InterfaceDeviceStatus::from_read(dev.as_bytes()).ok()?;
+    let sent = |device: &Device| {
+        let counters = all.get(&device.name)?;
+        Some(counters.sent_bytes.saturating_sub(device.header_bytes * counters.sent_packets))
+    };
+    if devices.is_empty() { None } else { devices.iter().map(sent).sum() }
 }
 
-impl InterfaceCounters {
-    pub(super) const fn plus(self, other: &Self) -> Self {
-        Self { sent_bytes: self.sent_bytes + other.sent_bytes, dropped: self.dropped + other.dropped }
-    }
-
-    /// Parses `/proc/net/dev`.
-    pub(super) fn parse(name: &str, dev: &str) -> Option<Self> {
-        let device = InterfaceDeviceStatus::from_read(dev.as_bytes()).ok()?.0.remove(name)?;
-        let header = if name == LOOPBACK { 0 } else { ETHERNET_HEADER_BYTES };
-        let sent_bytes = device.sent_bytes.saturating_sub(header * device.sent_packets);
-        Some(Self { sent_bytes, dropped: device.recv_drop })
-    }
+/// The packets that a full receive queue has dropped on their way from one local socket to another.
+///
+/// On other interfaces, this counter includes every frame of an unknown protocol, such as a switch's LLDP. The
+/// agents' own counts reveal the packets that are lost there.
+pub(super) fn loopback_drops(dev: &str) -> u64 {
+    let all = InterfaceDeviceStatus::from_read(dev.as_bytes()).ok();
+    all.and_then(|all| Some(all.0.get(LOOPBACK)?.recv_drop)).unwrap_or(0)
 }
 
 /// Reads a counter from `/proc/net/snmp`, where each protocol has a header line and a value line. Returns 0
@@ -83,9 +107,7 @@ pub(super) fn counter_in_list(table: &str, name: &str) -> u64 {
 mod tests {
     use super::*;
 
-    #[test]
-    fn sent_bytes_exclude_link_layer_headers() {
-        let dev = "\
+    const DEV: &str = "\
 Inter-|   Receive                                                |  Transmit
  face |bytes    packets errs drop fifo frame compressed multicast|\
  bytes    packets errs drop fifo colls carrier compressed
@@ -94,40 +116,49 @@ Inter-|   Receive                                                |  Transmit
     5431349460 5509909    0    0    0     0       0          0
 ";
 
-        let expected = InterfaceCounters { sent_bytes: 5_431_349_460, dropped: 7 };
-        assert_eq!(InterfaceCounters::parse("lo", dev), Some(expected));
-        let expected = InterfaceCounters { sent_bytes: 900 - 9 * 14, dropped: 9 };
-        assert_eq!(InterfaceCounters::parse("eth0", dev), Some(expected));
-        assert_eq!(
-            [InterfaceCounters::parse("eth", dev), InterfaceCounters::parse("lo", "lo: 1 2 3")],
-            [None, None]
-        );
+    #[test]
+    fn sent_bytes_exclude_link_layer_headers() {
+        let ethernet = |name: &str| Device { name: name.to_owned(), header_bytes: ETHERNET_HEADER_BYTES };
+        let both = [Device::named(LOOPBACK.to_owned()), ethernet("eth0")];
+        assert_eq!(sent_bytes(&both, DEV), Some(5_431_349_460 + 900 - 9 * 14));
+        assert_eq!([sent_bytes(&[ethernet("eth")], DEV), sent_bytes(&[], DEV)], [None, None]);
+        assert_eq!(sent_bytes(&both, "lo: 1 2 3"), None);
     }
 
     #[test]
-    fn an_ipv4_address_uses_the_interface_of_its_network() {
-        // Tables of a little-endian machine.
+    fn the_drops_of_a_real_interface_are_ignored() {
+        assert_eq!(loopback_drops(DEV), 7);
+    }
+
+    /// The interfaces of the first address, with spaces between them.
+    fn devices(cluster: &[&str], routes: &str, addresses: &str) -> String {
+        let parse = |address: &&str| address.parse::<IpAddr>().expect("a literal address");
+        let peers = cluster.iter().map(parse).collect();
+        Vec::from_iter(find_devices(parse(&cluster[0]), &peers, routes, addresses)).join(" ")
+    }
+
+    // The table comes from a little-endian machine.
+    #[cfg(target_endian = "little")]
+    #[test]
+    fn ipv4_packets_leave_by_the_best_route_to_each_peer() {
         let table = "Iface Destination Gateway Flags RefCnt Use Metric Mask MTU Window IRTT\n\
                      eth0 00000000 010011AC 0003 0 0 0 00000000 0 0 0\n\
-                     veth3 004D490A 00000000 0001 0 0 0 00FFFFFF 0 0 0\n";
-        let device = |address: [u8; 4]| find_device(IpAddr::from(address), table, "");
+                     eth1 004D490A 00000000 0001 0 0 100 00FFFFFF 0 0 0\n\
+                     wlan0 004D490A 00000000 0001 0 0 600 00FFFFFF 0 0 0\n";
 
-        assert_eq!(device([127, 0, 0, 9]), Some("lo".into()));
-        assert_eq!(find_device([127, 0, 0, 9].into(), "", ""), Some("lo".into()));
-        if cfg!(target_endian = "little") {
-            assert_eq!(device([10, 73, 77, 5]), Some("veth3".into()));
-            assert_eq!(device([10, 73, 78, 5]), Some("eth0".into()));
-        }
-        assert_eq!(find_device([10, 73, 77, 5].into(), "Iface\n", ""), None);
+        assert_eq!(devices(&["127.0.0.9", "127.0.0.1"], table, ""), "lo");
+        assert_eq!(devices(&["10.73.77.5", "10.73.77.6"], table, ""), "eth1 lo");
+        assert_eq!(devices(&["10.73.77.5", "10.73.77.6", "10.73.78.5"], table, ""), "eth0 eth1 lo");
+        assert_eq!(devices(&["10.73.77.5", "10.73.77.6"], "Iface\n", ""), "");
     }
 
     #[test]
     fn an_ipv6_address_is_listed_with_its_interface() {
         let table = "00000000000000000000000000000001 01 80 10 80       lo\n\
                      fd00000000000000000000000000004d 04 40 00 82    veth3\n";
-        let device = |address: &str| find_device(address.parse().expect("a literal address"), "", table);
-        assert_eq!(["::1", "fd00::4d"].map(device), [Some("lo".into()), Some("veth3".into())]);
-        assert_eq!(device("fd00::4"), None);
+        assert_eq!(devices(&["::1"], "", table), "lo");
+        assert_eq!(devices(&["fd00::4d", "fd00::4"], "", table), "lo veth3");
+        assert_eq!(devices(&["fd00::4", "fd00::4d"], "", table), "");
     }
 
     #[test]

@@ -9,7 +9,7 @@ use rustix::{
     time::{ClockId, clock_gettime},
 };
 
-/// The open files to ask for if there is no hard limit. Halving this leads to macOS's `MAX_SUSPICION_AGE`.
+/// The open files to ask for if there is no hard limit. Halving this leads to macOS's `OPEN_MAX`.
 const MAX_DESCRIPTORS: u64 = 10_240 << 7;
 
 pub(super) fn process_cpu_time() -> Duration {

@@ -53,8 +53,14 @@ impl ProcessMeter {
             cpu_seconds: own.cpu_seconds + seconds,
             nodes_cpu_seconds: Some(seconds),
             nodes_rss_bytes: Some(pids.iter().filter_map(|&pid| rss_bytes(pid)).sum()),
+            major_faults: own.major_faults.map(|own| own + self.major_faults(pids)),
             ..own
         }
+    }
+
+    fn major_faults(&self, pids: &[i32]) -> u64 {
+        let at_start = |pid| self.at_start.get(&pid).map_or(0, |stat| stat.majflt);
+        pids.iter().filter_map(|&pid| Some(stat(pid)?.majflt.saturating_sub(at_start(pid)))).sum()
     }
 
     /// The CPU time of the children that `pids` have waited for, apart from what we read while those ran.

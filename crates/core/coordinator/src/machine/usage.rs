@@ -5,7 +5,9 @@ use std::{
     time::{Duration, Instant},
 };
 
-use procfs_core::{ExplicitSystemInfo, FromRead, FromReadSI, KernelStats, MemoryPressure, VmStat};
+use procfs_core::{
+    ExplicitSystemInfo, FromRead, FromReadSI, KernelStats, MemoryPressure, VmStat, process::Stat,
+};
 use rumormill_results::MachineUsage;
 
 use super::{
@@ -89,6 +91,7 @@ struct Reading {
     /// Covers only the cores that this process may use.
     machine: Option<CpuTicks>,
     swapped_in: Option<u64>,
+    major_faults: Option<u64>,
     memory_stalled_us: Option<u64>,
     /// An instantaneous value, unlike the other fields.
     memory_available_bytes: Option<u64>,
@@ -101,6 +104,7 @@ impl Reading {
             cpu_seconds: process_cpu_time().as_secs_f64(),
             machine: CpuTicks::current(),
             swapped_in: swapped_in_pages(),
+            major_faults: Stat::from_file("/proc/self/stat").ok().map(|stat| stat.majflt),
             memory_stalled_us: MemoryPressure::from_file("/proc/pressure/memory")
                 .ok()
                 .map(|pressure| pressure.some.total),
@@ -129,6 +133,7 @@ impl Reading {
             machine_busy_fraction: fractions.map(|(busy, _)| busy.max(granted_fraction)),
             other_cpu_fraction: fractions.map(|(_, other)| other),
             swapped_in_pages: self.swapped_in.zip(now.swapped_in).map(|(then, now)| now.saturating_sub(then)),
+            major_faults: self.major_faults.zip(now.major_faults).map(|(then, now)| now.saturating_sub(then)),
             memory_stalled_fraction: stalled
                 .map(|(then, now)| now.saturating_sub(then) as f64 / 1e6 / wall.as_secs_f64())
                 .filter(|fraction| fraction.is_finite()),

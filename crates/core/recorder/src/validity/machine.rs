@@ -34,9 +34,9 @@ pub const BUSY_WARNING_FRACTION: f64 = 0.65;
 const THROTTLED_SATURATED_FRACTION: f64 = 0.10;
 /// Fraction of packets dropped by the kernel above which a run on real nodes is saturated.
 pub const DROPS_SATURATED_FRACTION: f64 = 0.001;
-/// Fraction of time in which a process waited for memory, above which a run on real nodes is saturated.
+/// Fraction of time in which the nodes waited for memory, above which a run on real nodes is saturated.
 pub const MEMORY_STALL_SATURATED_FRACTION: f64 = 0.05;
-/// Fraction of time in which a process waited for memory, above which the machine counts as strained.
+/// Fraction of time in which the nodes waited for memory, above which the machine counts as strained.
 pub const MEMORY_STALL_WARNING_FRACTION: f64 = 0.01;
 /// The fraction of available memory to aim for when suggesting a cluster size.
 const MEMORY_FITTING_FRACTION: f64 = 0.80;
@@ -168,8 +168,8 @@ fn kept_up(Facts { run, stall_effects, .. }: &Facts<'_>) -> bool {
     is_on_schedule && drops == 0 && stall_effects.iter().find_map(short_stalls).is_none()
 }
 
-/// Reports the clearest sign that the CPU was overloaded. Utilization only counts for programs, because for other
-/// nodes, scheduler lag shows whether they actually waited.
+/// Reports the clearest sign that the CPU was overloaded. Utilization only counts for programs that cause most of
+/// it. Otherwise, scheduler lag shows whether the nodes actually waited.
 fn cpu(machine @ Machine { lag_p99_us, usage, .. }: Machine<'_>) -> Option<Problem> {
     let busy = usage.machine_busy_fraction.unwrap_or(0.0);
     let throttled = usage.cpu_quota.map_or(0.0, |quota| quota.throttled_fraction);
@@ -182,7 +182,10 @@ fn cpu(machine @ Machine { lag_p99_us, usage, .. }: Machine<'_>) -> Option<Probl
         )
     } else if throttled > THROTTLED_SATURATED_FRACTION {
         (Delayed, format!("The container was throttled in {} of the scheduling periods", percent(throttled)))
-    } else if busy > BUSY_SATURATED_FRACTION && machine.mode == Mode::Programs {
+    } else if busy > BUSY_SATURATED_FRACTION
+        && machine.mode == Mode::Programs
+        && mostly_other_processes(usage).is_none()
+    {
         (
             Delayed,
             format!(
@@ -197,15 +200,15 @@ fn cpu(machine @ Machine { lag_p99_us, usage, .. }: Machine<'_>) -> Option<Probl
 }
 
 fn memory(Machine { nodes, usage, .. }: Machine<'_>) -> Option<Problem> {
-    let sign = match (usage.swapped_in_pages.unwrap_or(0), usage.memory_stalled_fraction.unwrap_or(0.0)) {
-        (0, waiting) if waiting > MEMORY_STALL_SATURATED_FRACTION => {
-            format!("Processes waited for memory {} of the time", percent(waiting))
-        }
-        (0, _) => return None,
-        (pages, _) => format!("The machine swapped in {}", pluralize(pages, "page", "pages")),
-    };
-    let text = format!("{sign}, which stalls nodes. Run {}.", fewer_nodes(fitting_by_memory(nodes, usage)));
-    Some(Problem::new(Delayed, "low-memory", text))
+    let waiting = usage.memory_wait_fraction();
+    problem_if!(
+        waiting > MEMORY_STALL_SATURATED_FRACTION,
+        Delayed,
+        "low-memory",
+        "The nodes waited for memory about {} of the time. Free some, or run {}.",
+        percent(waiting),
+        fewer_nodes(fitting_by_memory(nodes, usage))
+    )
 }
 
 fn kernel_drops(facts: &Facts<'_>) -> Option<Problem> {

@@ -35,6 +35,7 @@ fn healthy_run() -> (Run, Setup) {
         machine_busy_fraction: Some(0.12),
         other_cpu_fraction: Some(0.02),
         swapped_in_pages: Some(0),
+        major_faults: Some(0),
         memory_stalled_fraction: Some(0.0),
         memory_available_bytes: Some(1 << 30),
         peak_rss_bytes: Some(1 << 28),
@@ -232,7 +233,7 @@ fn scheduling_delay_saturates_a_run_only_if_the_machine_fell_behind() {
         delayed(|run, _| run.metrics.set(metric::LAG.at(Statistic::P99), 0.06)).machine_delay_us.is_some()
     );
     // Swapping affects all latencies, not just the short ones.
-    assert_eq!(delayed(|run, _| run.details.usage.swapped_in_pages = Some(1)).machine_delay_us, None);
+    assert_eq!(delayed(|run, _| thrash(run)).machine_delay_us, None);
 
     for verdict in [
         delayed(|run, _| run.details.late_writes = 1),
@@ -351,35 +352,53 @@ fn overload_hint_depends_on_who_used_the_cpu() {
 }
 
 #[test]
-fn any_swap_in_marks_the_run_saturated() {
-    let swapping = with(|run, _| run.details.usage.swapped_in_pages = Some(1));
-    assert_eq!(outcome(&swapping), "saturated low-memory");
-    assert_eq!(outcome(&with(|run, _| run.details.usage.swapped_in_pages = None)), VALID);
+fn other_programs_saturate_a_run_only_if_they_delay_it() {
+    let shared = with(|run, setup| {
+        setup.settings.push("on=programs");
+        run.details.usage.machine_busy_fraction = Some(1.0);
+        run.details.usage.other_cpu_fraction = Some(0.9);
+    });
+    assert_eq!(outcome(&shared), VALID);
+}
+
+/// The nodes swap in 1,000 pages per second.
+const fn thrash(run: &mut Run) {
+    run.details.usage.swapped_in_pages = Some(60_000);
+    run.details.usage.major_faults = Some(60_000);
 }
 
 #[test]
-fn waiting_for_memory_saturates_above_5_percent() {
-    let waiting = |fraction| with(|run, _| run.details.usage.memory_stalled_fraction = fraction);
-    expect![[r#"
-        [valid]
-        [valid]
-        [saturated low-memory, latency only]
-        Processes waited for memory 6.00% of the time, which stalls nodes.
-          Run fewer nodes.
-    "#]]
-    .assert_eq(&described(&[None, Some(0.05), Some(0.06)].map(waiting)));
+fn only_the_nodes_own_waits_for_memory_count() {
+    for (swapped_in_pages, stalled_fraction, major_faults, expected) in [
+        (1, 0.0, 1, VALID),
+        // Another process thrashes.
+        (1_000_000, 0.9, 20, VALID),
+        // A program maps its data files.
+        (0, 0.0, 1_000_000, VALID),
+        (60_000, 0.0, 60_000, "saturated low-memory"),
+        // Without swap, the kernel evicts the executable.
+        (0, 0.05, 60_000, VALID),
+        (0, 0.06, 60_000, "saturated low-memory"),
+    ] {
+        let verdict = with(|run, _| {
+            run.details.usage.swapped_in_pages = Some(swapped_in_pages);
+            run.details.usage.memory_stalled_fraction = Some(stalled_fraction);
+            run.details.usage.major_faults = Some(major_faults);
+        });
+        assert_eq!(outcome(&verdict), expected, "{swapped_in_pages} {stalled_fraction} {major_faults}");
+    }
 }
 
 #[test]
 fn memory_pressure_hint_estimates_how_many_nodes_fit() {
     // The run of 100 nodes used 256 MiB and nothing was left. It should use 80% of that.
     let swapping = with(|run, _| {
-        run.details.usage.swapped_in_pages = Some(1);
+        thrash(run);
         run.details.usage.memory_available_bytes = Some(0);
     });
     expect![[r#"
-        The machine swapped in 1 page, which stalls nodes.
-          Run fewer nodes (about 80 fit on this machine).
+        The nodes waited for memory about 10.0% of the time.
+          Free some, or run fewer nodes (about 80 fit on this machine).
     "#]]
     .assert_eq(&texts(&[swapping]));
     assert_eq!([0.9, 9.9, 99.9, 1_239.0].map(rounded_down), [0, 9, 99, 1_200]);

@@ -284,6 +284,9 @@ pub struct MachineUsage {
     pub other_cpu_fraction: Option<f64>,
     /// Pages that the machine read back from swap.
     pub swapped_in_pages: Option<u64>,
+    /// How often the harness or a program had to wait for a page to be read from swap or from a file.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub major_faults: Option<u64>,
     /// Fraction of time in which at least one process of the machine waited for memory. Absent if it cannot
     /// be read.
     pub memory_stalled_fraction: Option<f64>,
@@ -295,6 +298,24 @@ pub struct MachineUsage {
     /// The container's CPU limit. Absent if there is none, and in virtual time.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cpu_quota: Option<CpuQuota>,
+}
+
+impl MachineUsage {
+    /// The least that reading a page from swap takes, with an SSD.
+    const SWAP_IN_SECONDS: f64 = 100e-6;
+    /// The most of the machine's memory pressure that one major fault accounts for.
+    const FAULT_SECONDS: f64 = 1e-3;
+
+    /// Estimates the fraction of time in which this run's processes waited for memory. The machine's swapping and
+    /// pressure only count as far as their own faults can explain them.
+    pub fn memory_wait_fraction(&self) -> f64 {
+        let faults = self.major_faults.unwrap_or(0);
+        let seconds = self.wall_seconds.max(f64::MIN_POSITIVE);
+        let by_swap = faults.min(self.swapped_in_pages.unwrap_or(0)) as f64 * Self::SWAP_IN_SECONDS / seconds;
+        let by_pressure =
+            self.memory_stalled_fraction.unwrap_or(0.0).min(faults as f64 * Self::FAULT_SECONDS / seconds);
+        by_swap.max(by_pressure).min(1.0)
+    }
 }
 
 /// A cgroup CPU limit. Once it is used up, the kernel throttles all threads in the group until the end of the

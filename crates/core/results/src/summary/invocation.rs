@@ -3,27 +3,14 @@
 
 use std::path::{Component, Path};
 
+use rumormill_protocol::secret::{self, REDACTED};
 use rumormill_scenario::Setting;
 use serde::{Deserialize, Serialize};
 
 use crate::Environment;
 
-const REDACTED: &str = "<redacted>";
 /// Options whose values go to other programs verbatim, so that we can't know what they contain.
 const OPAQUE_OPTIONS: [&str; 2] = ["--library", "--srun"];
-/// A library accepts any `node.*` key. One that contains any of these words probably holds a credential.
-const SECRET_WORDS: [&str; 10] = [
-    "apikey",
-    "auth",
-    "credential",
-    "credentials",
-    "key",
-    "passphrase",
-    "password",
-    "psk",
-    "secret",
-    "token",
-];
 
 /// The origin of a result. The time and the command are empty if they are unknown.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -68,32 +55,10 @@ pub fn redact_line(line: &str) -> String {
 
 /// Redacts an argument or a setting, which may consist of `key=value` pairs and comma-separated lists.
 fn redact(text: &str, working_directory: Option<&Path>) -> String {
-    let mut redacted = String::new();
-    for part in text.split_inclusive([',', '=']) {
-        if part.strip_suffix('=').is_some_and(is_secret) && !part.contains('/') {
-            return redacted + part + REDACTED;
-        }
-        redacted += &match part.rsplit_once('@') {
-            Some((login, host)) if login.contains(':') => format!("{REDACTED}@{host}"),
-            _ => shorten_path(part, working_directory),
-        };
-    }
-    redacted
-}
-
-/// Whether the value of this key or option may be a credential.
-pub fn is_secret(key: &str) -> bool {
-    let mut lowercase = String::new();
-    for (previous, letter) in " ".chars().chain(key.chars()).zip(key.chars()) {
-        // In camelCase, a capital letter starts a word.
-        if previous.is_lowercase() && letter.is_uppercase() {
-            lowercase.push('_');
-        }
-        lowercase.push(letter.to_ascii_lowercase());
-    }
-
-    OPAQUE_OPTIONS.contains(&key)
-        || lowercase.split(|c: char| !c.is_alphanumeric()).any(|word| SECRET_WORDS.contains(&word))
+    secret::redact(text)
+        .split_inclusive([',', '='])
+        .map(|part| shorten_path(part, working_directory))
+        .collect()
 }
 
 fn shorten_path(text: &str, working_directory: Option<&Path>) -> String {
@@ -127,8 +92,8 @@ mod tests {
             (&["--program", "../x/a.toml,~/b.toml"], "--program .../a.toml,.../b.toml"),
             (&["/home/ada/project/../private/a.toml"], ".../a.toml"),
             (
-                &["--library", "node --token abc", "--srun=--export=A=b"],
-                "--library '<redacted>' '--srun=<redacted>'",
+                &["--library", "node --token abc", "--srun", "--export=A=b"],
+                "--library '<redacted>' --srun '<redacted>'",
             ),
             (&["--set", "node.encrypt_key=YWJj=="], "--set 'node.encrypt_key=<redacted>'"),
             (&["--set", "node.authToken=abc"], "--set 'node.authToken=<redacted>'"),

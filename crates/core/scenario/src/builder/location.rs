@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use rumormill_protocol::Error;
+use rumormill_protocol::{Error, secret::redact_value};
 use toml::{
     Value,
     de::{DeTable, DeValue},
@@ -69,7 +69,7 @@ pub(super) fn syntax_error(text: &str, error: &toml::de::Error) -> Error {
         error = Error::input("unquoted string").hint(format!(
             "add quotes: `{} = \"{}\"`",
             key.trim(),
-            value.trim()
+            redact_value(key, value.trim())
         ));
     }
 

@@ -3,7 +3,7 @@
 pub(super) mod axis;
 
 use itertools::Itertools;
-use rumormill_protocol::{Error, SubjectKind};
+use rumormill_protocol::{Error, SubjectKind, secret::redact_value};
 use toml::{Table, Value};
 
 use crate::{
@@ -12,6 +12,7 @@ use crate::{
     case::fidelity,
     catalog,
     settings::{
+        secrets::without_secrets,
         sizes,
         syntax::{paths, write_rate},
     },
@@ -167,7 +168,7 @@ fn at_point(point: &[(String, String)], error: Error) -> Error {
     let mut pairs = point
         .iter()
         .filter(|(key, _)| key != SYNC && (key != PROTOCOL || is_setting))
-        .map(|(key, value)| format!("{key}={value}"));
+        .map(|(key, value)| format!("{key}={}", redact_value(key, value)));
     let point = pairs.join(", ");
     if point.is_empty() { error } else { error.context(format!("at sweep point {point}")) }
 }
@@ -216,7 +217,7 @@ impl Matrix {
     }
 
     /// Serializes a scenario file that reproduces all cases: the resolved values that they share, and the
-    /// other keys as they were written.
+    /// other keys as they were written. Secrets are left out.
     pub fn to_toml(&self) -> String {
         let mut shared = self.shared.clone();
         // Keep the rate in per-node form so that it still scales with the cluster size.
@@ -245,7 +246,7 @@ impl Matrix {
             };
         }
         file.extend((!matrix.is_empty()).then(|| ("matrix".to_owned(), matrix.into())));
-        file.to_string()
+        without_secrets(file.to_string())
     }
 }
 

@@ -7,6 +7,7 @@ use crate::{
     builder::{groups, key, stages, write_rate, zones},
     case::{rules, support},
     settings::node::PRESET,
+    settings::secrets::reject_placeholders,
     settings::syntax::paths::invalid_value,
 };
 
@@ -51,8 +52,10 @@ impl ScenarioBuilder {
         self.resolve_trace(&mut scenario)?;
 
         let protocol = self.protocols.find(&scenario.protocol)?;
+        reject_placeholders("node", &scenario.node.explicit)?;
         scenario.node = protocol.settings(&scenario.node.explicit)?;
         for group in &mut scenario.groups {
+            reject_placeholders("group.node", &group.set)?;
             groups::resolve(group, &scenario.node, protocol)?;
         }
 

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use rumormill_protocol::secret::{REDACTED, redact_value};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use toml::{Table, Value};
@@ -16,6 +17,8 @@ const TITLE_KEYS: [&str; 7] = ["seed", "on", "clock", "fidelity", "protocol", "n
 
 /// Keys that don't affect a single run.
 const UNMEASURED_KEYS: [&str; 3] = ["name", "repetitions", "thresholds"];
+
+const NOT_SET: &str = "not set";
 
 type Pairs = Vec<(String, String)>;
 
@@ -67,7 +70,9 @@ impl KeyDifference {
     }
 
     fn new(path: &str, values: [&str; 2], labels: [&str; 2]) -> Self {
-        let [old, new] = values.map(shortened);
+        let [old, new] = values.map(|value| {
+            if value == NOT_SET { value.to_owned() } else { shortened(&redact_value(path, value)) }
+        });
         Self { path: path.to_owned(), text: format!("{path} is {old} {} and {new} {}", labels[0], labels[1]) }
     }
 }
@@ -95,8 +100,8 @@ pub fn explicit_differences(settings: [&[Setting]; 2], labels: [&str; 2]) -> Vec
 
     let mut differences = Vec::new();
     for path in BTreeSet::from_iter(old.keys().chain(new.keys())) {
-        let values = [&old, &new].map(|side| side.get(path).copied().unwrap_or("not set"));
-        if !is_same_value(values[0], values[1]) {
+        let values = [&old, &new].map(|side| side.get(path).copied().unwrap_or(NOT_SET));
+        if !is_same_value(path, values[0], values[1]) {
             differences.push(KeyDifference::new(path, values, labels));
         }
     }
@@ -115,7 +120,10 @@ pub fn changed_settings(case: &Case, protocols: &Protocols) -> Vec<Setting> {
     let defaults = pairs(&defaults(case, protocols));
     let changed = pairs(&table).into_iter().filter(|pair| !defaults.contains(pair));
     changed
-        .map(|(key, value)| Setting { key, value: shortened(&value.replace(['"', ' ', '\n'], "")) })
+        .map(|(key, value)| {
+            let value = shortened(&redact_value(&key, &value).replace(['"', ' ', '\n'], ""));
+            Setting { key, value }
+        })
         .collect()
 }
 
@@ -160,9 +168,9 @@ pub fn differences(
 
         // A missing key means the default was used.
         let default = defaults.iter().find(|key| key.path == *path).and_then(|key| key.default.as_ref());
-        let old_value = old.get(path).or(default).map_or("not set", String::as_str);
-        let new_value = new.get(path).or(default).map_or("not set", String::as_str);
-        if !is_same_value(old_value, new_value) {
+        let old_value = old.get(path).or(default).map_or(NOT_SET, String::as_str);
+        let new_value = new.get(path).or(default).map_or(NOT_SET, String::as_str);
+        if !is_same_value(path, old_value, new_value) {
             differences.push(KeyDifference::new(path, [old_value, new_value], labels));
         }
     }
@@ -174,9 +182,13 @@ fn values_by_path(text: &str) -> BTreeMap<String, String> {
     pairs(&toml::from_str(text).unwrap_or_default()).into_iter().collect()
 }
 
-/// Treats `4` and `4.0` as equal, because protocols may declare the same setting with different types.
-fn is_same_value(old: &str, new: &str) -> bool {
-    old == new || old.parse::<f64>().is_ok_and(|number| new.parse() == Ok(number))
+/// Treats `4` and `4.0` as equal, because protocols may declare the same setting with different types. Secrets
+/// aren't saved, so any two are equal.
+fn is_same_value(path: &str, old: &str, new: &str) -> bool {
+    let is_secret = |value: &str| value != NOT_SET && redact_value(path, value).contains(REDACTED);
+    old == new
+        || old.parse::<f64>().is_ok_and(|number| new.parse() == Ok(number))
+        || is_secret(old) && is_secret(new)
 }
 
 /// Flattens a table into `(path, value)` pairs. List entries are numbered from 1.

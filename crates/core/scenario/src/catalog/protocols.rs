@@ -14,6 +14,7 @@ use crate::{
     ProtocolSettings, ScenarioKey, catalog,
     settings::{
         node::PRESET,
+        secrets,
         syntax::paths::{self, invalid_value},
     },
     shortened,
@@ -131,7 +132,7 @@ impl Protocols {
         // `sync` always names one of our strategies.
         let is_external =
             name != SYNC && self.iter().any(|protocol| protocol.declaration.text_keys.contains_key(name));
-        if is_external || owners.peek().is_none() {
+        if is_external || owners.peek().is_none() || secrets::is_placeholder(value) {
             return (!value.is_table() && !value.is_array()).then(|| value.clone());
         }
         owners.find_map(|protocol| protocol.normalize(name, value))

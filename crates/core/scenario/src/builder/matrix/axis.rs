@@ -1,6 +1,6 @@
 //! Parses the axes of `[matrix]`.
 
-use rumormill_protocol::Error;
+use rumormill_protocol::{Error, secret::redact_value};
 use toml::{Table, Value};
 
 use crate::{
@@ -44,15 +44,16 @@ impl Axis {
         let mut values = Vec::new();
         for value in list {
             let value = key.accept(&field, shown, value, protocols)?;
+            let quoted = || redact_value(&field, &value.to_string());
             // Commas in a value would make point names ambiguous.
             if value.is_array() {
                 return conflict(
-                    format!("contains the nested list {value}"),
+                    format!("contains the nested list {}", quoted()),
                     "use counts, percentages or ranges instead",
                 );
             }
             if values.contains(&value) {
-                return conflict(format!("contains {value} twice"), "remove the duplicate");
+                return conflict(format!("contains {} twice", quoted()), "remove the duplicate");
             }
             values.push(value);
         }

@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 
-use rumormill_protocol::Error;
+use rumormill_protocol::{Error, secret::redact_value};
 use toml::{Table, Value};
 
 /// Arrays of tables whose keys can be set or swept by path.
@@ -86,7 +86,7 @@ pub(crate) fn invalid_value(path: &str, value: &Value, expected: impl Display) -
         Value::String(text) => format!("{text:?}"),
         other => other.to_string().replace('\n', " "),
     };
-    let error = Error::input(format!("invalid value {} for `{path}`", shortened(&text)));
+    let error = Error::input(format!("invalid value {} for `{path}`", shortened(&redact_value(path, &text))));
     error.hint(format!("expected {expected}")).with_key(path)
 }
 
