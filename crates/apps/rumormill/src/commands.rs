@@ -21,7 +21,7 @@ use clap::{ArgAction, Args, CommandFactory, FromArgMatches, Parser, Subcommand, 
 use itertools::Itertools;
 use rumormill_coordinator::Registry;
 use rumormill_library::Purpose;
-use rumormill_protocol::Error;
+use rumormill_protocol::{Error, secret::redact};
 
 use crate::{
     backends::programs,
@@ -226,7 +226,8 @@ pub(crate) fn dispatch(line: &[OsString], registry: &Registry) -> Result<u8, Err
         CliCommand::Node(_) if log::filter(verbose).is_empty() => log::start(node::LOG_FILTER),
         _ => log::start(&log::filter(verbose)),
     }
-    tracing::info!(version = VERSION, arguments = ?&line[1..], "starting");
+    let arguments = line[1..].iter().map(|word| redact(&word.to_string_lossy()));
+    tracing::info!(version = VERSION, arguments = ?Vec::from_iter(arguments), "starting");
 
     // A measurement removes the earlier report as it begins, but some failures come before that.
     let junit = command.cases().map(|cases| cases.options.junit.clone()).unwrap_or_default();
