@@ -852,7 +852,7 @@ def memory_pressure(args):
         evict(agent, copy, seconds=5)
         code, variant = run.wait()
 
-    usage = [agent["load"] for agent in variant["details"]["fleet"]["agents"]]
+    usage = variant["details"]["fleet"]["agents"]
     print(f"major faults: {[load['major_faults'] for load in usage]}")
     texts = [reason["text"] for reason in results.reasons(variant) if reason["code"] == "low-memory"]
     expect(code == 3 and len(texts) == 1, f"exit code {code}: {variant['warnings']} {usage[1]}")
