@@ -43,7 +43,8 @@ runs:
       shell: bash
       run: |
         cd "$GITHUB_ACTION_PATH"
-        sum=$(find Cargo.lock Cargo.toml crates -type f -print0 | sort -z | xargs -0 sha256sum | sha256sum)
+        # A build may not start on an older image.
+        sum=$({ echo "${ImageOS:-}"; find Cargo.lock Cargo.toml crates -type f -print0 | sort -z | xargs -0 sha256sum; } | sha256sum)
         echo "sum=${sum:0:16}" >>"$GITHUB_OUTPUT"
     - name: Find rumormill
       id: find
@@ -120,16 +121,17 @@ runs:
         ARTIFACT_URL: ${{ steps.keep.outputs.artifact-url }}
         COMMENT: ${{ steps.compare.outputs.out }}/comment.md
         MATRIX: ${{ toJSON(matrix) }}
+        OLD: ${{ inputs.old }}
         NEW: ${{ inputs.new }}
         SCENARIO: ${{ inputs.scenario }}
         OPTIONS: ${{ inputs.options }}
       run: |
         # Finds the comment of an earlier run of the same scenario. It is a hash, because options may hold secrets.
-        sum=$(printf '%s\0' "$GITHUB_WORKFLOW" "$GITHUB_JOB" "$MATRIX" "$NEW" "$SCENARIO" "$OPTIONS" | sha256sum)
+        sum=$(printf '%s\0' "$GITHUB_WORKFLOW" "$GITHUB_JOB" "$MATRIX" "$OLD" "$NEW" "$SCENARIO" "$OPTIONS" | sha256sum)
         export MARK="<!-- rumormill ${sum:0:8} -->"
         printf '\n[Results of both versions](%s)\n%s\n' "$ARTIFACT_URL" "$MARK" >>"$COMMENT"
         comments=repos/$GITHUB_REPOSITORY/issues
-        earlier=$(gh api --paginate "$comments/$NUMBER/comments" --jq '.[] | select(.body | contains(env.MARK)) | .id' | tail -n 1)
+        earlier=$(gh api --paginate "$comments/$NUMBER/comments" --jq '.[] | select(.user.type == "Bot" and (.body | contains(env.MARK))) | .id' | tail -n 1)
         if [[ -n $earlier ]]; then
           gh api --silent --method PATCH "$comments/comments/$earlier" --field "body=@$COMMENT"
         else

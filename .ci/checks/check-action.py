@@ -84,7 +84,7 @@ esac
 """)
     (home / "gh").chmod(0o755)
     (home / "posted").mkdir()
-    usual = dict.fromkeys(["GITHUB_WORKFLOW", "GITHUB_JOB", "MATRIX", "NEW", "SCENARIO", "OPTIONS"], "usual")
+    usual = dict.fromkeys(["GITHUB_WORKFLOW", "GITHUB_JOB", "MATRIX", "OLD", "NEW", "SCENARIO", "OPTIONS"], "usual")
     jobs = [usual, *({**usual, name: "--set node.token=hunter2"} for name in usual)]
 
     for push in ("first", "second"):

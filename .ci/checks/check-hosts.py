@@ -787,7 +787,7 @@ def logins(args):
         (second, [*wrong, *jump], "Permission denied", 1),
         (second, [*wrong, "LogLevel QUIET", *jump], "LogLevel QUIET", 1),
         (second, ["UserKnownHostsFile second_only", "IdentityFile user_key", *jump], "asked a question", 0),
-        (",".join(f"root@{second}:{port}" for port in range(1, 21)), [*wrong, *jump], "Permission denied", 6),
+        (",".join(f"root@{second}:{port}" for port in range(1, 21)), [*wrong, *jump], "Permission denied", 1),
     ]:
         pathlib.Path("config").write_text("\n".join(lines))
         log = pathlib.Path("sshd.1.log")

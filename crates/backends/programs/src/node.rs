@@ -194,6 +194,7 @@ impl ProgramNode {
         let join = if self.peers.is_empty() { String::new() } else { values.fill(&recipe.join) };
         let line = format!("{} {join}", values.fill(&recipe.start).trim_end());
         let directory = Path::new(&values.directory);
+        debug!(node = host.name, "starting {}", context.reader.secrets.hide(&line));
         let (process, output) = Process::start(host, directory, &values.environment, &line, &context.groups)?;
         self.process = Some(process);
         context.reader.follow(self.id, host, self.generation, output)

@@ -86,7 +86,7 @@ impl Process {
             command.spawn()
         })?;
 
-        debug!(node = host.name, pid = child.id(), "started {line}");
+        debug!(node = host.name, pid = child.id(), "started");
         groups.lock().insert(child.id().cast_signed());
         Ok((Self { child, groups: groups.clone() }, output))
     }

@@ -10,7 +10,7 @@ use std::{
 
 use blake3::Hash;
 use rumormill_protocol::Error;
-use rumormill_results::{Run, TransportCounts};
+use rumormill_results::{Run, TransportCounts, metric};
 
 use crate::{
     SweepProgress,
@@ -33,6 +33,8 @@ pub(crate) struct LibraryVersions {
 struct Candidate<'a> {
     task: Task<'a>,
     outcome: Outcome,
+    /// How many of failures and writes it lacks. Those exercise code that nothing else does.
+    gaps: usize,
 }
 
 /// What a replay must reproduce.
@@ -53,7 +55,8 @@ impl LibraryVersions {
         let mut versions = Self::default();
         for ((command, version), candidates) in candidates(plan, fingerprints, directories) {
             // The first run also reveals a change that was made while the others ran.
-            let rank = |run: &Candidate<'_>| (run.outcome.0.as_ref() != Some(&version), run.task.cost());
+            let rank =
+                |run: &Candidate<'_>| (run.gaps, run.outcome.0.as_ref() != Some(&version), run.task.cost());
             let chosen =
                 candidates.iter().reduce(|best, run| if rank(run) < rank(best) { run } else { best });
             let chosen = chosen.expect("a group is never empty");
@@ -101,7 +104,9 @@ fn candidates<'a>(
         let (fingerprint, saved) = resume::finished_run(&directory)?;
         let run = *planned.get(&fingerprint)?;
         let group = (run.variant.command()?.to_owned(), saved.origin.library_version.clone()?);
-        Some((group, Candidate { task: Task { run, directory }, outcome: outcome(&saved) }))
+        let events = [metric::FAILURES, metric::WRITES].map(|metric| saved.metrics.count(metric));
+        let gaps = events.iter().filter(|count| **count == 0).count();
+        Some((group, Candidate { task: Task { run, directory }, outcome: outcome(&saved), gaps }))
     };
 
     let mut groups = BTreeMap::<_, Vec<_>>::new();

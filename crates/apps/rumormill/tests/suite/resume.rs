@@ -64,3 +64,15 @@ fn a_run_that_the_machine_made_invalid_is_repeated() {
     run();
     assert_eq!(result(&out).verdict.status, VerdictStatus::Valid);
 }
+
+#[test]
+fn the_replayed_run_has_a_crash_if_any_does() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let options = "--nodes 4 --set phases.crash_round=false,true --resume --out out";
+    sweep(dir.path(), "1", options);
+    let (_, messages) = sweep(dir.path(), "1", options);
+    assert!(
+        messages.contains("crash_round=true r1") && !messages.contains("crash_round=false r1"),
+        "{messages}"
+    );
+}

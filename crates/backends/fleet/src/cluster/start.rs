@@ -116,7 +116,12 @@ fn start_due(hosts: &mut [Host], spec: &FleetSpec, epoch: &Arc<OnceLock<Instant>
         host.awaits_login()
             && matches!(host.state, State::Started { at, .. } if at.elapsed() < LOGIN_SLOT_TIMEOUT)
     };
-    let free_slots = MAX_CONCURRENT_LOGINS.saturating_sub(hosts.iter().filter(holds_slot).count());
+    // Until a login has worked, a wrong key must not count against a jump host or an account several times.
+    let is_proven = hosts
+        .iter()
+        .any(|host| !host.agent.uses_ssh_login || host.connection().is_some_and(Connection::has_output));
+    let slots = if is_proven { MAX_CONCURRENT_LOGINS } else { 1 };
+    let free_slots = slots.saturating_sub(hosts.iter().filter(holds_slot).count());
 
     for host in hosts
         .iter_mut()

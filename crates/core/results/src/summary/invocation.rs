@@ -97,7 +97,7 @@ mod tests {
             ),
             (&["--set", "node.encrypt_key=YWJj=="], "--set 'node.encrypt_key=<redacted>'"),
             (&["--set", "node.authToken=abc"], "--set 'node.authToken=<redacted>'"),
-            (&["--set", "node.url=https://ada:abc@host"], "--set 'node.url=<redacted>@host'"),
+            (&["--set", "node.url=https://ada:abc@host"], "--set 'node.url=https://<redacted>@host'"),
         ] {
             let arguments: Vec<_> = arguments.iter().map(ToString::to_string).collect();
             assert_eq!(
