@@ -9,7 +9,7 @@
 # file.
 set -euo pipefail
 
-PURE=(core/protocol core/scenario core/net core/results core/recorder core/report protocols/node protocols/alternatives analysis/epidemic)
+PURE=(core/protocol core/text core/scenario core/net core/results core/recorder core/report protocols/node protocols/alternatives analysis/epidemic)
 BANNED=(tokio mio socket2 quinn quinn-udp async-std async-io smol hyper)
 
 main() {

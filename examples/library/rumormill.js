@@ -23,7 +23,20 @@ const NS_PER_MS = 1e6;
 // Libraries can mistake a time near 0 for a missing one.
 const FIRST_DATE = Date.UTC(2026, 0);
 
-const settings = {}; // all keys of [node] in the scenario, as text
+const given = {};
+const read = new Set();
+
+/** All keys of [node] in the scenario, as text. rumormill reports those that no node looks up. */
+const settings = new Proxy(given, {
+  get: (target, name) => note(name) ?? target[name],
+  has: (target, name) => note(name) ?? name in target,
+});
+
+function note(name) {
+  if (typeof name !== "string" || read.has(name) || nodes.size === 0) return;
+  read.add(name);
+  stdout.write(`reads ${name}\n`);
+}
 const nodes = new Map(); // all running nodes by number
 const realImmediate = setImmediate;
 const { stdout } = process;
@@ -111,7 +124,7 @@ async function run(Class, ...declarations) {
     if (word === "version") {
       forget();
     } else if (word === "set") {
-      settings[first] = rest.join(" ");
+      given[first] = rest.join(" ");
     } else if (word === "start") {
       const [generation, seed, how, ...known] = rest;
       const me = Number(first);
@@ -164,7 +177,9 @@ async function serve(node, sender, connection, data = "") {
 /** A new run begins. */
 function forget() {
   nodes.clear();
-  for (const name in settings) delete settings[name];
+  for (const name in given) delete given[name];
+  read.clear();
+  stdout.write("reads\n");
   now = 0;
   said = [];
   timers = [];

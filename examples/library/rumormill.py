@@ -24,10 +24,46 @@ import zlib
 
 SECOND = 10**9
 
+
+class _Settings(dict):
+    """Tells rumormill which keys were looked up, so that it can report the others."""
+
+    def __init__(self):
+        self.read = set()
+
+    def _note(self, *names):
+        for name in set(names) - self.read if _has_settings else ():
+            self.read.add(name)
+            print("reads", name)
+
+    def __getitem__(self, name):
+        self._note(name)
+        return super().__getitem__(name)
+
+    def __contains__(self, name):
+        self._note(name)
+        return super().__contains__(name)
+
+    def __iter__(self):
+        self._note(*self.keys())
+        return super().__iter__()
+
+    def get(self, name, default=None):
+        return self[name] if name in self else default
+
+    def pop(self, name, *default):
+        self._note(name)
+        return super().pop(name, *default)
+
+    def items(self):
+        return [(name, self[name]) for name in self]
+
+
 now = 0  # in nanoseconds
-settings = {}  # the scenario's [node] table, as strings
+settings = _Settings()  # the scenario's [node] table, as strings
 _output, _timers, _nodes = [], [], {}
 _connections = itertools.count()
+_has_settings = False  # they arrive after the adapter's own imports have run
 
 
 class Node:
@@ -108,19 +144,21 @@ def run(make, lacks=(), keeps_state=False, setting_names=()):
     no failure detector. Set `keeps_state` if they are a key-value store. With `setting_names`, rumormill
     rejects any other [node] key.
     """
-    global now
+    global now, _has_settings
     for word in lacks:
         print("lacks", word)
     if keeps_state:
         print("keeps state")
     if setting_names:
         print("settings", *setting_names)
+    print("reads")
 
     instances = 0
     for line in sys.stdin:
         word, *rest = line.rstrip("\n").split(" ")
         if word == "set":
             settings[rest[0]] = " ".join(rest[1:])
+            _has_settings = True
         elif word == "start":
             instances += 1
             me, generation, seed, how, *known = rest

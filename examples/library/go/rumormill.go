@@ -109,6 +109,9 @@ func KeepsState() { fmt.Println("keeps state") }
 // Setting stores the value of a [node] key in variable, if the scenario sets it.
 func Setting[T int | float64 | bool | string | time.Duration](key string, variable *T) {
 	text, isSet := settings[key]
+	if !known[key] {
+		unreported = append(unreported, key)
+	}
 	known[key] = true
 	if !isSet {
 		return
@@ -129,6 +132,9 @@ func Setting[T int | float64 | bool | string | time.Duration](key string, variab
 
 // The scenario's [node] settings, and the keys that the library has looked up.
 var settings, known = map[string]string{}, map[string]bool{"period": true}
+
+// The keys that rumormill has yet to hear about.
+var unreported []string
 
 // fail exits with an error message, which rumormill displays.
 func fail(text string, values ...any) {
@@ -252,6 +258,10 @@ func (c *cluster) serve(input io.Reader, output io.Writer) {
 				begin = time.Now()
 			}
 			c.run(begin.Add(time.Duration(number(words[1]))))
+			if len(unreported) > 0 {
+				fmt.Fprintln(&c.said, "reads", strings.Join(unreported, " "))
+				unreported = nil
+			}
 			fmt.Fprintln(&c.said, "at", time.Since(begin).Nanoseconds())
 			c.said.WriteTo(output)
 		default:

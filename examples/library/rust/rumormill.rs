@@ -141,7 +141,9 @@ pub fn node_at(address: SocketAddr) -> usize {
 
 /// Reads a `[node]` setting from the scenario, falling back to `default`.
 pub fn setting<T: FromStr<Err: Display>>(key: &'static str, default: T) -> T {
-    KNOWN.lock().unwrap().insert(key);
+    if KNOWN.lock().unwrap().insert(key) {
+        println!("reads {key}");
+    }
     let settings = SETTINGS.lock().unwrap();
     let Some(text) = settings.get(key) else { return default };
     text.parse().unwrap_or_else(|error| fail(&format!("node.{key} = {text}: {error}")))

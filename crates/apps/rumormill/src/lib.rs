@@ -39,6 +39,8 @@ mod exit_code;
 mod export_path;
 mod invocation;
 mod junit;
+#[cfg(test)]
+mod limits;
 mod monitor;
 mod options;
 mod plot;

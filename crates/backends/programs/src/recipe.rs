@@ -3,14 +3,15 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs::File,
-    io::{self, Read},
+    io,
     path::{Component, Path},
 };
 
 use regex_lite::Regex;
 use rumormill_coordinator::stem;
-use rumormill_protocol::Error;
+use rumormill_protocol::{Error, secret::redact_value};
 use rumormill_scenario::Case;
+use rumormill_text::MAX_CONFIG_BYTES;
 use serde::{Deserialize, Deserializer};
 use tracing::debug;
 
@@ -25,8 +26,6 @@ use crate::{
 
 /// The file extension of a recipe.
 pub(crate) const RECIPE_SUFFIX: &str = ".toml";
-
-const MAX_FILE_BYTES: u64 = 1 << 20;
 
 /// The recipes that come with rumormill.
 const BUILT_IN: [(&str, &str); 7] = [
@@ -155,16 +154,14 @@ impl Recipe {
                 .hint("the name must not begin with a dot or contain control characters"));
         };
 
-        let (text, here) = read(path).map_err(|error| {
+        let (file, here) = open(path).map_err(|error| {
             let names: Vec<_> = Self::built_in().collect();
             Error::input(format!("cannot read recipe `{given}`: {error}"))
                 .hint(format!("expected a .toml file or one of {}", names.join(", ")))
         })?;
-        if text.len() as u64 > MAX_FILE_BYTES {
-            return Err(Error::input(format!("recipe `{given}` is larger than {MAX_FILE_BYTES} bytes")));
-        }
 
-        let recipe = Self::parse(&text).map_err(|error| error.context(given))?;
+        let recipe = rumormill_text::read(file, MAX_CONFIG_BYTES).and_then(|text| Self::parse(&text));
+        let recipe = recipe.map_err(|error| error.context(given))?;
         Ok((name.to_owned(), Self { here, ..recipe }))
     }
 
@@ -339,6 +336,7 @@ impl Recipe {
                     .hint(format!("pass `{{node.{name}}}` to the program")));
             }
             if !is_plain_word(value) {
+                let value = redact_value(name, value);
                 return Err(Error::input(format!(
                     "`node.{name}` is {value:?}, which is not safe to pass to a program"
                 ))
@@ -359,13 +357,11 @@ fn settings<'de, D: Deserializer<'de>>(input: D) -> Result<BTreeMap<String, Stri
     Ok(toml::Table::deserialize(input)?.into_iter().map(|(name, value)| (name, text(value))).collect())
 }
 
-/// Returns a recipe's contents and directory. Reads one byte past the limit so that the caller can detect
-/// oversized files.
-fn read(path: &Path) -> io::Result<(String, String)> {
-    let mut text = String::new();
-    File::open(path)?.take(MAX_FILE_BYTES + 1).read_to_string(&mut text)?;
+/// Returns a recipe's file and directory.
+fn open(path: &Path) -> io::Result<(File, String)> {
+    let file = File::open(path)?;
     let path = std::path::absolute(path)?;
-    Ok((text, path.parent().unwrap_or(&path).display().to_string()))
+    Ok((file, path.parent().unwrap_or(&path).display().to_string()))
 }
 
 fn is_plain_file_name(name: &str) -> bool {

@@ -2,6 +2,7 @@
 
 pub(crate) mod backend;
 pub mod comparison;
+mod unread;
 
 use std::{slice, sync::Arc, time::Duration};
 
@@ -40,6 +41,8 @@ pub struct Variant {
     pub may_overload: bool,
     /// Problems known in advance, which are added to the verdict.
     pub warnings: Vec<Problem>,
+    /// The `[node]` keys that no protocol of the comparison declares, so that this library must read them.
+    pub undeclared_settings: Vec<String>,
 }
 
 impl Variant {
@@ -60,6 +63,7 @@ impl Variant {
             settling: Settling::UntilSteady,
             may_overload: false,
             warnings,
+            undeclared_settings: Vec::new(),
         }
     }
 
@@ -201,6 +205,9 @@ impl Variant {
         let mut run = booted.measure(&self.case)?;
         run.verdict.extend(self.warnings.iter().cloned().chain(dictionary::problem(&self.case)));
         booted.measure_crashes(&self.case, &mut run)?;
+        if let Some(read) = cluster.settings_read().filter(|_| !run.verdict.unfinished) {
+            run.verdict.extend(unread::check(&self.undeclared_settings, &read)?);
+        }
 
         run.labels = Labels {
             scenario: self.case.name.clone(),

@@ -11,6 +11,7 @@ use std::{
 use ring::digest::{Context, SHA256};
 use rumormill_protocol::{Error, Value, format_count};
 use rumormill_scenario::ValueFile;
+use rumormill_text::{decode, not_utf8};
 
 use crate::file::{blame_file, decompress, hex};
 
@@ -31,7 +32,7 @@ fn read_file(path: &Path) -> Result<ValueFile, Error> {
     let mut hash = Context::new(&SHA256);
     hash.update(&bytes);
 
-    let plain = read_up_to(decompress(&bytes[..])?, ValueFile::MAX_BYTES).map_err(|error| {
+    let plain = read_up_to(decode(decompress(&bytes[..])?), ValueFile::MAX_BYTES).map_err(|error| {
         blame_file(
             error,
             "failed to decompress the file",
@@ -40,31 +41,16 @@ fn read_file(path: &Path) -> Result<ValueFile, Error> {
     })?;
     drop(bytes);
 
-    let text = decode(plain).ok_or_else(|| {
-        Error::input("the file is not UTF-8 or UTF-16 text").hint(
-            "for binary values or an archive, pass a directory with one value per file, and for other text \
-             encodings, use `iconv -f ENCODING -t utf-8`",
-        )
+    let text = String::from_utf8(plain).ok().filter(|text| !is_binary(text)).ok_or_else(|| {
+        not_utf8().hint("for binary values or an archive, pass a directory with one value per file")
     })?;
-    finish(hash, records::split(text.trim_start_matches('\u{feff}'))?)
+    finish(hash, records::split(&text)?)
 }
 
-/// Decodes UTF-8, or UTF-16 with a byte order mark as PowerShell writes it. Returns `None` for binary data.
-fn decode(bytes: Vec<u8>) -> Option<String> {
-    let text = match bytes[..] {
-        [0xff, 0xfe, ..] => decode_utf16(&bytes, u16::from_le_bytes)?,
-        [0xfe, 0xff, ..] => decode_utf16(&bytes, u16::from_be_bytes)?,
-        _ => String::from_utf8(bytes).ok()?,
-    };
-
-    // Tar and Protobuf files can be valid UTF-8, while logs can have colors and a stray control character.
+/// Tar and Protobuf files can be valid UTF-8, while logs can have colors and a stray control character.
+fn is_binary(text: &str) -> bool {
     let controls = text.bytes().filter(|byte| matches!(byte, 0x01..=0x08 | 0x0e..=0x1a)).count();
-    (!text.contains('\0') && controls <= text.len() / 100).then_some(text)
-}
-
-fn decode_utf16(bytes: &[u8], code_unit: fn([u8; 2]) -> u16) -> Option<String> {
-    let (pairs, []) = bytes.as_chunks() else { return None };
-    char::decode_utf16(pairs.iter().copied().map(code_unit)).map(Result::ok).collect()
+    text.contains('\0') || controls > text.len() / 100
 }
 
 /// Reads one value per file, sorted by name. The hash covers lengths and contents, but not names.

@@ -107,6 +107,9 @@ pub trait ExternalRuntime: Send + Sync {
 
     /// What the nodes have declared or turned out to report.
     fn reports(&self) -> Observations;
+
+    /// The `[node]` keys that the nodes have looked up so far, if they say.
+    fn settings_read(&self) -> Option<Vec<String>>;
 }
 
 /// Why the nodes of an [`ExternalRuntime`] cannot continue.

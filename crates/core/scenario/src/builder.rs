@@ -12,7 +12,6 @@ mod regions;
 mod resolve;
 mod sizes;
 mod stages;
-mod table;
 mod trace;
 mod values;
 mod workloads;
@@ -109,7 +108,10 @@ impl ScenarioBuilder {
             Err(error) => Err(Error::conflict(
                 key,
                 format!("is {text:?}: {}", error.message),
-                "check the file and its path, which is relative to the scenario file",
+                error.hints.first().map_or(
+                    "check the file and its path, which is relative to the scenario file",
+                    String::as_str,
+                ),
             )),
         }
     }

@@ -62,7 +62,7 @@ pub struct Scenario {
     pub topology: Option<String>,
     /// Number of runs, each with a different seed. Simulated and stepped clusters default to three if they
     /// have at most 300 nodes and measure for at most five minutes. Other clusters run once.
-    #[serde(with = "Integer::<1, 1_000_000, u64>")]
+    #[serde(with = "Integer::<1, { limits::MAX_RUNS }, u64>")]
     pub repetitions: Option<u64>,
     /// Pass/fail criteria. Each one applies to every row of the summary, unless it selects rows as in
     /// `bandwidth{variant=delta} < 2kB/s`. `--threshold` adds to this list.

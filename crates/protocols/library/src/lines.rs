@@ -68,6 +68,8 @@ pub(crate) enum LibraryLine {
     KeepsState,
     /// The `[node]` keys that the library reads.
     Settings(Vec<String>),
+    /// `[node]` keys that the library has looked up.
+    Reads(Vec<String>),
     Node(NodeId, NodeOutput),
 }
 
@@ -87,6 +89,9 @@ pub(crate) fn parse(line: &str, nodes: usize) -> Option<LibraryLine> {
     }
     if kind == "settings" {
         return Some(LibraryLine::Settings(words.map(str::to_owned).collect()));
+    }
+    if kind == "reads" {
+        return Some(LibraryLine::Reads(words.map(str::to_owned).collect()));
     }
     if kind == "reports" {
         return (words.next()? == "lost").then_some(LibraryLine::ReportsLostWrites);

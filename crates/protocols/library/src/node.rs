@@ -66,6 +66,10 @@ impl ExternalRuntime for LibraryConfig {
         self.process().failure.clone()
     }
 
+    fn settings_read(&self) -> Option<Vec<String>> {
+        self.process().settings_read.clone().map(Vec::from_iter)
+    }
+
     fn reports(&self) -> Observations {
         let process = self.process();
         let mut reports = process.capabilities.reports;

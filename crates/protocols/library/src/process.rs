@@ -29,6 +29,9 @@ const MAX_STALLED_RESPONSES: usize = 10_000;
 /// Extra allowance per node, because a library may respond once for each node that acts.
 const STALLED_RESPONSES_PER_NODE: usize = 100;
 
+/// Far more than any library has.
+const MAX_SETTINGS_READ: usize = 4_096;
+
 /// Maximum length of a quoted line, in characters.
 const MAX_QUOTED_CHARS: usize = 200;
 
@@ -116,6 +119,8 @@ pub(crate) struct LibraryProcess {
     /// Nodes that have produced output since the simulator last checked.
     pub(crate) ready_nodes: Vec<NodeId>,
     pub(crate) capabilities: LibraryCapabilities,
+    /// The `[node]` keys that the library has looked up, or `None` if it doesn't say.
+    pub(crate) settings_read: Option<BTreeSet<String>>,
     pub(crate) checksums: Checksums,
     /// For each node, the size of the last value that it wrote to each key.
     pub(crate) value_bytes: Vec<BTreeMap<Key, usize>>,
@@ -161,6 +166,7 @@ impl LibraryProcess {
             outputs: vec![VecDeque::new(); nodes],
             ready_nodes: Vec::new(),
             capabilities,
+            settings_read: None,
             checksums: Checksums::default(),
             value_bytes: vec![BTreeMap::new(); nodes],
             failure,
@@ -221,6 +227,10 @@ impl LibraryProcess {
                 Some(LibraryLine::KeepsState) => self.capabilities.greeting.keeps_state = true,
                 Some(LibraryLine::Settings(names)) => {
                     self.capabilities.greeting.settings.extend(names);
+                }
+                Some(LibraryLine::Reads(names)) => {
+                    let read = self.settings_read.get_or_insert_default();
+                    read.extend(names.into_iter().take(MAX_SETTINGS_READ.saturating_sub(read.len())));
                 }
                 Some(LibraryLine::Node(me, output)) => {
                     self.outputs[me.index()].push_back(output);

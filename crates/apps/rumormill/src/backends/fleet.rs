@@ -25,7 +25,7 @@ pub(crate) const VERSION: &str =
 const FLEET_HEADING: &str = "Multi-host";
 
 /// The maximum number of agents in a run.
-const MAX_AGENTS: usize = 1_024;
+pub(crate) const MAX_AGENTS: usize = 1_024;
 
 const DEFAULT_WAIT: Duration = Duration::from_secs(600);
 /// Maximum length of the scenario name within a pod name, which Kubernetes limits to 63 characters.

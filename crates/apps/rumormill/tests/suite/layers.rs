@@ -9,8 +9,8 @@ use std::{
 use serde::Deserialize;
 
 /// The crates of `core`. Each one can depend only on those before it.
-const CORE: [&str; 9] =
-    ["protocol", "scenario", "input", "net", "results", "report", "recorder", "coordinator", "sweep"];
+const CORE: [&str; 10] =
+    ["protocol", "text", "scenario", "input", "net", "results", "report", "recorder", "coordinator", "sweep"];
 
 #[derive(Deserialize)]
 struct Metadata {

@@ -56,6 +56,7 @@ mod rate_limits;
 mod released;
 mod report;
 mod resume;
+mod saved_by_people;
 mod saved_results;
 mod scenarios;
 mod secrets;

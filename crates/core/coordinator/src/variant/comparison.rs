@@ -28,6 +28,7 @@ pub fn validate(
     check(variants)?;
     let unused: Vec<_> = variants.iter().map(|variant| variant.unused_settings(registry)).collect();
     add_unused_warnings(variants, &unused, defaulted_keys);
+    super::unread::list_undeclared(variants);
     Ok(unused)
 }
 

@@ -5,7 +5,7 @@ use std::{collections::HashMap, time::Duration};
 use rumormill_protocol::{Error, Key, SHARED_KEY_PREFIX};
 use rumormill_scenario::{
     MembershipChange, TraceNode, TraceOutline, TraceValue, TraceWrite, ValueFile,
-    limits::{MAX_FAULTS, MAX_KEYS_PER_NODE, MAX_NODES, MAX_STATE_BYTES},
+    limits::{MAX_FAULTS, MAX_KEYS_PER_NODE, MAX_NODES, MAX_STATE_BYTES, MAX_WRITES_IN_A_SECOND},
 };
 
 use super::{
@@ -13,9 +13,6 @@ use super::{
     event::{Event, Operation},
     node_is_down_error,
 };
-
-/// A run holds each write in memory until it has spread.
-const MAX_WRITES_IN_A_SECOND: usize = 1_000_000;
 
 /// How long a crash, leave or join waits for its node's previous event if both have the same time. That is enough
 /// for an agent to perform them in order.

@@ -54,7 +54,7 @@ impl History {
         }))
     }
 
-    /// Applies an event, unless it is a write that `is_replayed`. Repeated crashes and joins do no harm here.
+    /// Applies an event, unless it is a write that `is_replayed`.
     pub(super) fn fold(&mut self, event: Event, is_replayed: bool) -> Result<(), Error> {
         let node = self.mention(&event)?;
         let mut added = 0;

@@ -1,17 +1,21 @@
 //! Splits JSON Lines or CSV into rows of named cells.
 
-use std::io::{BufRead, Read};
+use std::{
+    borrow::Cow,
+    io::{self, BufRead, BufReader, Cursor, Read},
+};
 
 use rumormill_protocol::Error;
 use rumormill_scenario::shortened;
+use rumormill_text::{MAX_ROW_BYTES, Table, not_utf8};
 use serde::{Deserialize, Deserializer, de};
 use serde_json::value::RawValue;
 
-use super::check_limit;
+use super::at_line;
 use crate::json::compact;
 
-/// Leaves room for escaping the largest value.
-const MAX_ROW_BYTES: usize = 32 << 20;
+/// How much of a file is searched for its first character.
+const START_BYTES: u64 = 4_096;
 
 const COLUMNS: [&str; 6] = ["time", "node", "event", "key", "value", "bytes"];
 
@@ -19,11 +23,17 @@ const COLUMNS: [&str; 6] = ["time", "node", "event", "key", "value", "bytes"];
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub(super) struct Row {
+    #[serde(alias = "Time", alias = "TIME")]
     pub(super) time: Cell,
+    #[serde(alias = "Node", alias = "NODE")]
     pub(super) node: Cell,
+    #[serde(alias = "Event", alias = "EVENT")]
     pub(super) event: Cell,
+    #[serde(alias = "Key", alias = "KEY")]
     pub(super) key: Cell,
+    #[serde(alias = "Value", alias = "VALUE")]
     pub(super) value: Cell,
+    #[serde(alias = "Bytes", alias = "BYTES")]
     pub(super) bytes: Cell,
 }
 
@@ -41,77 +51,56 @@ impl<'de> Deserialize<'de> for Cell {
     }
 }
 
-enum Format {
-    Unknown,
-    JsonLines,
-    /// With each column's index in [`COLUMNS`].
-    Csv(Vec<usize>),
+/// Receives each row with its line.
+type OnRow<'a> = &'a mut dyn FnMut(Row, u64) -> Result<(), Error>;
+
+/// Reads all rows of a decoded file. An error gets the line of its row.
+pub(super) fn read(mut text: impl Read, on_row: OnRow<'_>) -> Result<(), Error> {
+    let mut start = Vec::new();
+    text.by_ref().take(START_BYTES).read_to_end(&mut start).map_err(unreadable)?;
+    let is_json = matches!(start.trim_ascii_start(), [b'{' | b'[', ..]) && !start.contains(&0);
+
+    let text = Cursor::new(start).chain(text);
+    if is_json { read_json(BufReader::new(text), on_row) } else { read_table(text, on_row) }
 }
 
-pub(super) struct Rows<R> {
-    file: R,
-    format: Format,
-    csv: csv_core::Reader,
-    /// The line on which the latest row starts.
-    pub(super) line: u64,
-    lines_read: u64,
+fn read_json(mut text: impl BufRead, on_row: OnRow<'_>) -> Result<(), Error> {
+    let mut bytes = Vec::new();
+    for line in 1.. {
+        bytes.clear();
+        let read = text.by_ref().take(MAX_ROW_BYTES as u64 + 1).read_until(b'\n', &mut bytes);
+        let handled = match (read, str::from_utf8(&bytes).map(str::trim)) {
+            (Ok(0), _) => break,
+            (Err(error), _) => Err(unreadable(error)),
+            _ if bytes.len() > MAX_ROW_BYTES => {
+                Err(Error::input(format!("the row is longer than the limit of {} MiB", MAX_ROW_BYTES >> 20)))
+            }
+            (_, Err(_)) => Err(not_utf8()),
+            (_, Ok("")) => Ok(()),
+            (_, Ok(object)) => json_row(object).and_then(|row| on_row(row, line)),
+        };
+        handled.map_err(at_line(line))?;
+    }
+    Ok(())
 }
 
-impl<R: BufRead> Rows<R> {
-    pub(super) fn new(file: R) -> Self {
-        Self { file, format: Format::Unknown, csv: csv_core::Reader::new(), line: 0, lines_read: 0 }
-    }
+fn read_table(text: impl Read, on_row: OnRow<'_>) -> Result<(), Error> {
+    let parse_header = |row: &rumormill_text::Row| header(&row.cells).map_err(at_line(row.line));
+    let Some((columns, mut table)) = Table::open(text, parse_header)? else { return Ok(()) };
 
-    /// Returns the next row, or `None` at the end of the file.
-    pub(super) fn read(&mut self) -> Result<Option<Row>, Error> {
-        while let Some(text) = self.read_text()? {
-            let text = text.trim_start_matches('\u{feff}').trim_end_matches(['\r', '\n']);
-            match &self.format {
-                _ if text.trim().is_empty() => {}
-                Format::Unknown if !text.trim_start().starts_with(['{', '[']) => {
-                    self.format = Format::Csv(header(&split(&mut self.csv, text))?);
-                }
-                Format::Csv(columns) => return csv_row(columns, split(&mut self.csv, text)).map(Some),
-                Format::Unknown | Format::JsonLines => {
-                    self.format = Format::JsonLines;
-                    return json_row(text).map(Some);
-                }
-            }
-        }
-        Ok(None)
+    while let Some(rumormill_text::Row { line, cells, .. }) = table.read()? {
+        table_row(&mut table, &columns, cells).and_then(|row| on_row(row, line)).map_err(at_line(line))?;
     }
+    Ok(())
+}
 
-    /// Reads one line, or several if a quoted CSV cell spans them.
-    fn read_text(&mut self) -> Result<Option<String>, Error> {
-        self.line = self.lines_read + 1;
-        let mut file = self.file.by_ref().take(MAX_ROW_BYTES as u64 + 1);
-        let mut text = String::new();
-        let mut quotes = 0;
-        loop {
-            let length = file.read_line(&mut text).map_err(|error| {
-                Error::input(error.to_string()).hint("expected UTF-8 text, or a complete gzip or zstd file")
-            })?;
-            self.lines_read += 1;
-            check_limit(text.len(), MAX_ROW_BYTES, "bytes in one row")?;
-
-            if matches!(self.format, Format::Csv(_)) {
-                quotes += text[text.len() - length..].matches('"').count();
-            }
-            if quotes % 2 == 0 {
-                return Ok((length > 0).then_some(text));
-            }
-            if length == 0 {
-                return Err(
-                    Error::input("unclosed quote").hint("quote the cell, and double each quote inside it")
-                );
-            }
-        }
-    }
+fn unreadable(error: io::Error) -> Error {
+    Error::input(error.to_string()).hint("expected text, or a complete gzip or zstd file")
 }
 
 fn json_row(text: &str) -> Result<Row, Error> {
     let hint = "expected one JSON object per line, as `jq -c` prints them";
-    if !text.trim_start().starts_with('{') {
+    if !text.starts_with('{') {
         return Err(Error::input("not an object").hint(hint));
     }
 
@@ -119,36 +108,30 @@ fn json_row(text: &str) -> Result<Row, Error> {
         let message = error.to_string();
         match message.strip_prefix("unknown field `").and_then(|rest| rest.split_once('`')) {
             Some((name, _)) => unknown_column(name),
+            None if text.contains('\r') => {
+                Error::input("the lines end with CR").hint("save the file with LF or CRLF")
+            }
             None => Error::input(message.replace(" line 1 ", " ")).hint(hint),
         }
     })
 }
 
-/// Unquotes the cells of a CSV row. Stops once there are more than any valid row has.
-fn split(csv: &mut csv_core::Reader, text: &str) -> Vec<String> {
-    // With a final comma, every cell ends in the same way.
-    let text = format!("{text},");
-    let mut rest = text.as_bytes();
-    let mut cell = vec![0; rest.len()];
-    let mut cells = Vec::new();
-
-    csv.reset();
-    while !rest.is_empty() && cells.len() <= COLUMNS.len() {
-        let (_, consumed, length) = csv.read_field(rest, &mut cell);
-        cells.push(String::from_utf8_lossy(&cell[..length]).into_owned());
-        rest = &rest[consumed..];
-    }
-    cells
-}
-
-fn header(names: &[String]) -> Result<Vec<usize>, Error> {
+/// Returns each column's index in [`COLUMNS`], or `None` if it has no name.
+fn header(names: &[String]) -> Result<Vec<Option<usize>>, Error> {
     let mut columns = Vec::new();
     for name in names {
-        let column = COLUMNS.iter().position(|known| known == name).ok_or_else(|| unknown_column(name))?;
-        if columns.contains(&column) {
+        let column = COLUMNS.iter().position(|known| known.eq_ignore_ascii_case(name));
+        if column.is_none() && !name.is_empty() {
+            return Err(unknown_column(name));
+        }
+        if column.is_some() && columns.contains(&column) {
             return Err(Error::input(format!("duplicate column {name:?}")).hint("remove one of them"));
         }
         columns.push(column);
+    }
+
+    if !names.iter().any(|name| name.eq_ignore_ascii_case("node")) {
+        return Err(Error::input("missing column \"node\"").hint("add the node of each event"));
     }
     Ok(columns)
 }
@@ -158,16 +141,27 @@ fn unknown_column(name: &str) -> Error {
         .hint("expected time, node, event, key, value or bytes")
 }
 
-fn csv_row(columns: &[usize], cells: Vec<String>) -> Result<Row, Error> {
+fn table_row(
+    table: &mut Table<impl Read>,
+    columns: &[Option<usize>],
+    cells: Vec<String>,
+) -> Result<Row, Error> {
     if cells.len() > columns.len() {
-        return Err(Error::input("more cells than columns").hint("quote cells that contain commas"));
+        return Err(Error::input("more cells than columns").hint("quote cells that contain the separator"));
     }
 
     let mut ordered: [Cell; COLUMNS.len()] = Default::default();
-    for (&column, text) in columns.iter().zip(cells) {
+    for (column, text) in columns.iter().zip(cells).filter(|(_, text)| !text.is_empty()) {
+        let column = column.ok_or_else(|| unknown_column(""))?;
         let is_json = text.starts_with(['{', '[']) && serde_json::from_str::<&RawValue>(&text).is_ok();
         ordered[column] = Cell(if is_json { compact(&text) } else { text });
     }
-    let [time, node, event, key, value, bytes] = ordered;
+
+    let [mut time, node, event, key, value, mut bytes] = ordered;
+    for Cell(number) in [&mut time, &mut bytes] {
+        if let Cow::Owned(with_point) = table.with_decimal_point(number)? {
+            *number = with_point;
+        }
+    }
     Ok(Row { time, node, event, key, value, bytes })
 }

@@ -7,7 +7,7 @@ use proptest::{
     prelude::*,
     sample::{Index, select},
 };
-use rumormill_scenario::{TraceValue, TraceWrite};
+use rumormill_scenario::{TraceNode, TraceValue, TraceWrite};
 
 use super::*;
 
@@ -60,6 +60,35 @@ fn format_and_compression_do_not_change_the_writes() {
     assert_eq!(writes(from_excel.as_bytes()), expected);
     assert_eq!(writes(GzEncoder::new(CSV.as_bytes(), Compression::fast())), expected);
     assert_eq!(writes(&zstd::encode_all(JSON_LINES.as_bytes(), 1).expect("compressible")[..]), expected);
+}
+
+#[test]
+fn a_spreadsheets_dialect_does_not_change_the_writes() {
+    let expected = writes(&b"time,node,event,key,bytes\n0,a,,k,9\n1.5,b,,k,9\n2,a,delete,k\n"[..]);
+    for file in [
+        "Writes;;;;\r;;;;\rTime;Node;Event;Key;Bytes;\r0;a;;k;9,0;\r1,5;b;Write;k;9,0;\r2;a;DELETE;k;;\r;;;;\r",
+        "\ttime\tnode\t\tevent\tkey\tbytes\n0\t0\ta \t\t\tk\t9\n1\t1,5\t b\t\t\tk\t9\n2\t2\ta\t\tdelete\tk",
+        "{\"Time\": 0, \"Node\": \"a \", \"Key\": \"k\", \"Bytes\": 9}\r\n\
+         {\"time\": 1.5, \"node\": \"b\", \"key\": \"k\", \"bytes\": 9}\r\n\
+         {\"time\": 2, \"node\": \"a\", \"key\": \"k\", \"event\": \"Delete\"}",
+    ] {
+        let utf16: Vec<_> = format!("\u{feff}{file}").encode_utf16().flat_map(u16::to_le_bytes).collect();
+        assert_eq!(writes(&utf16[..]), expected, "{file}");
+    }
+}
+
+#[test]
+fn a_polled_log_equals_one_without_its_repeats_in_any_window() {
+    let polled = "0,a,join;0,b,join;5,a,join;10,b,crash;15,b,crash;15,c,join;20,c,join;25,b,join;30,c,leave;35,c,leave";
+    let clean = "0,a,join;0,b,join;10,b,crash;15,c,join;25,b,join;30,c,leave";
+    for from in [0, 7, 12, 17, 27] {
+        let [polled, clean] =
+            [polled, clean].map(|rows| window(rows, [from, 0, 60]).expect("a valid trace").outline);
+        let changes = |nodes: &[TraceNode]| Vec::from_iter(nodes.iter().map(|node| node.membership.clone()));
+        assert_eq!(changes(&polled.nodes), changes(&clean.nodes), "{from}");
+        assert_eq!(polled.initial_nodes, clean.initial_nodes, "{from}");
+        assert_eq!((polled.skipped_repeats, polled.last_event_at), (4, clean.last_event_at));
+    }
 }
 
 #[test]
@@ -125,8 +154,8 @@ fn errors_give_the_line() {
         "1,a,dies",
         "2,a,crash;;1,b,crash",
         "1,a,crash;2,a,,k,v",
-        "1,a,leave;2,a,leave",
-        "1,a,join;2,a,join",
+        "1,a,leave;2,a,crash",
+        "1,a,,k,v;2,a,join",
         "1767225600000,a,crash",
         "1,a,crash;1767225600,b,crash",
         "-1,a,crash",
@@ -140,7 +169,7 @@ fn errors_give_the_line() {
         "1,a,,k,,0",
         "1,a,,k,,99999999",
         "1,a,crash,k",
-        "1,a,,k,v,,",
+        "1,a,,k,v,,w",
         "1,a,,k,\"v;2,a,,k,w",
         "",
     ];

@@ -11,7 +11,7 @@ use rumormill_protocol::{Error, settings::DAY};
 use rumormill_scenario::{MembershipChange, TraceOutline, TraceWindow, TraceWrite, WriteSource};
 
 use super::{
-    Recording, Spool,
+    Recording, Spool, at_line,
     cluster::TracedCluster,
     event::{Event, Operation},
     history::{History, Presence},
@@ -71,6 +71,7 @@ pub(super) fn select(
         return Err(Error::input("the chosen part has no writes and no state")
             .hint("change `--from` or raise `--duration`"));
     }
+    outline.skipped_repeats = recording.repeats;
     outline.omitted_keys = history.key_count();
     outline.starts_at = start - origin;
     outline.age = (!recording.has_snapshot).then_some(outline.starts_at);
@@ -146,8 +147,4 @@ fn apply(cluster: &mut TracedCluster, event: Event, is_at_zero: bool) -> Result<
     } else {
         cluster.apply(event)
     }
-}
-
-fn at_line(line: u64) -> impl Fn(Error) -> Error {
-    move |error| error.context(format!("line {line}"))
 }

@@ -417,6 +417,7 @@ fn trace(cluster: &Conditions) -> Option<String> {
         (trace.writes, "write"),
         (trace.membership_events, "membership event"),
         (trace.skipped_deletes, "ineffective delete"),
+        (trace.skipped_repeats, "skipped repeat"),
     ];
     let mut counts =
         counts.into_iter().filter_map(|(count, noun)| counted(iter::once(count), noun, &format!("{noun}s")));

@@ -212,6 +212,9 @@ pub struct TraceStats {
     pub skipped_seconds: f64,
     /// The number of deletes that weren't replayed because their key didn't exist.
     pub skipped_deletes: u64,
+    /// The number of the file's crashes, leaves and joins that only repeated their node's previous one.
+    #[serde(default)]
+    pub skipped_repeats: u64,
     /// The number of keys that were left out because their node was down for the whole window.
     #[serde(default)]
     pub omitted_keys: u64,
@@ -238,6 +241,7 @@ impl TraceStats {
             warm_up_seconds: trace.warm_up.as_secs_f64(),
             skipped_seconds: outline.starts_at.as_secs_f64(),
             skipped_deletes: outline.skipped_deletes,
+            skipped_repeats: outline.skipped_repeats,
             omitted_keys: outline.omitted_keys,
             starts_empty: trace.starts_empty(),
             lacks_snapshot: trace.lacks_snapshot(),

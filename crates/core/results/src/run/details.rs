@@ -301,7 +301,7 @@ pub struct MachineUsage {
 }
 
 impl MachineUsage {
-    /// The least that reading a page from swap takes, with an SSD.
+    /// How long an SSD takes to read a page from swap.
     const SWAP_IN_SECONDS: f64 = 100e-6;
     /// The most of the machine's memory pressure that one major fault accounts for.
     const FAULT_SECONDS: f64 = 1e-3;

@@ -12,14 +12,12 @@ use crate::{
     case::fidelity,
     catalog,
     settings::{
+        limits::MAX_RUNS,
         secrets::without_secrets,
         sizes,
         syntax::{paths, write_rate},
     },
 };
-
-/// Limit on cases × repetitions.
-const MAX_RUNS: u64 = 10_000;
 
 const PROTOCOL: &str = key::PROTOCOL.path;
 
@@ -92,7 +90,7 @@ impl ScenarioBuilder {
         }
 
         let repetitions = self.get("repetitions").and_then(Value::as_integer).map_or(1, i64::unsigned_abs);
-        if count as u64 * repetitions > MAX_RUNS {
+        if count as u64 * repetitions > MAX_RUNS as u64 {
             let problem = format!(
                 "is {repetitions}, which results in {count} × {repetitions} runs (the maximum is {MAX_RUNS})"
             );
@@ -416,6 +414,7 @@ mod tests {
             "matrix = 3",
             "repetitions = 0",
             "repetitions = 20000",
+            "repetitions = 6000\n[matrix]\nnodes = [10, 20]",
             "[matrix]\nprobe_timeout = [\"10ms\", \"2s\"]",
         ];
 

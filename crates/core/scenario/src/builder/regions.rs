@@ -1,35 +1,27 @@
 //! Parses `network.matrix`, a file of region-by-region tables for latency, jitter, loss and bandwidth.
 
+mod quantity;
+
 use std::collections::BTreeMap;
 
+use deunicode::deunicode;
 use itertools::Itertools;
 use rumormill_protocol::{Error, MAX_ZONES};
+use rumormill_text::Row;
 use toml::{Table, Value};
 
-use crate::{
-    builder::table::{CsvCell, TextFile},
-    catalog,
-    settings::syntax::name::is_name,
-};
+use self::quantity::Quantity;
+use crate::{settings::syntax::name::is_name, shortened};
 
 pub(crate) const KEY: &str = "network.matrix";
 
-/// The valid units for a table's top-left cell.
-const QUANTITIES: &str = "\"ms\" (one-way), \"ms round trip\", \"ms jitter\", \"% loss\" or \"mbit/s\"";
-
-/// Header words that mark a row or column as holding region sizes.
+/// Header words that mark a row or column as holding region sizes, and those that may accompany them.
 const SIZES: [&str; 5] = ["nodes", "share", "shares", "weight", "weights"];
+const SIZE_FILLERS: [&str; 10] =
+    ["count", "in", "no.", "node", "number", "of", "per", "percent", "region", "total"];
 
-/// What a table measures, and in which unit.
-#[derive(Debug)]
-struct Quantity {
-    /// The key of `[[network.between]]` that the table sets.
-    key: &'static str,
-    /// The unit as written in the top-left cell.
-    unit: String,
-    /// Converts the unit to seconds, a fraction or bits per second.
-    factor: f64,
-}
+/// Names of the rows and columns that people add to a spreadsheet.
+const STATISTICS: [&str; 9] = ["all", "average", "avg", "max", "mean", "median", "min", "sum", "total"];
 
 /// The role of a row or column.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,18 +32,30 @@ enum Line {
     Nothing,
 }
 
+/// The line and the column of a cell, counted from 1.
+type Position = (u64, usize);
+
+fn at((line, column): Position) -> impl Fn(Error) -> Error {
+    move |error| error.context(format!("line {line}, column {column}"))
+}
+
 /// One of the tables stacked in the file.
 struct RegionTable {
     quantity: Quantity,
+    corner: Position,
     columns: Vec<Line>,
-    /// Each row's role and line number, starting with the header.
-    rows: Vec<(Line, usize)>,
+    /// Each row's role and line number.
+    rows: Vec<(Line, u64)>,
+    /// The `(from, to)` pairs that have a value.
+    pairs: Vec<(usize, usize)>,
 }
 
 /// The data accumulated from all tables in a file.
 #[derive(Default)]
 struct Regions {
     names: Vec<String>,
+    /// The index of each name, in lower case.
+    indexes: BTreeMap<String, usize>,
     /// The relative size of each region. Empty if the file has no sizes.
     sizes: BTreeMap<usize, f64>,
     /// The link settings for each `(from, to)` pair.
@@ -59,206 +63,217 @@ struct Regions {
 }
 
 /// Converts a matrix file into the equivalent `zones` and `network.between` keys.
-pub(crate) fn read(file: TextFile<'_>) -> Result<Table, Error> {
+pub(crate) fn read(text: &str) -> Result<Table, Error> {
+    let opened = rumormill_text::Table::open(text.as_bytes(), |row| quantity(row).map(|_| row.clone()))?;
+    let (header, mut file) = opened.ok_or_else(|| Error::input("the file has no table"))?;
+    file.has_comments = true;
+
     let mut regions = Regions::default();
-    let mut parts = Vec::<RegionTable>::new();
-    for row in file.rows() {
-        let (first, rest) = row.split_first().expect("a row has a cell");
-
-        // A row that repeats the region names is the header of a new table.
-        let begins_table =
-            !regions.is_known_region(first) && rest.iter().any(|cell| regions.is_known_region(cell));
-        let current_part = if begins_table { None } else { parts.last_mut() };
-        let Some(part) = current_part else {
-            if rest.is_empty() {
-                return Err(file
-                    .error(first, "the header has only one column")
-                    .hint("separate columns with commas, semicolons or tabs"));
-            }
-
-            let quantity = Quantity::read(&first.text).ok_or_else(|| {
-                file.error(first, format!("invalid unit {:?} in the top-left cell", first.text))
-                    .hint(format!("expected {QUANTITIES}"))
-            })?;
-            let columns =
-                rest.iter().map(|cell| regions.register_line(file, cell)).collect::<Result<_, _>>()?;
-            parts.push(RegionTable { quantity, columns, rows: vec![(Line::Nothing, first.line)] });
+    let mut parts = vec![regions.begin_table(&header)?];
+    while let Some(row) = file.read()? {
+        let (first, rest) = row.cells.split_first().expect("a row has a cell");
+        let is_region = regions.find(&to_zone_name(first)).is_some();
+        // A row that repeats the region names is the header of a new table, which may have a title.
+        if !is_region && rest.iter().any(|cell| regions.find(&to_zone_name(cell)).is_some()) {
+            parts.push(regions.begin_table(&row)?);
             continue;
-        };
+        } else if !is_region && rest.is_empty() {
+            continue;
+        }
 
-        let line = regions.register_line(file, first)?;
-        part.rows.push((line, first.line));
-        for (index, cell) in rest.iter().enumerate().filter(|(_, cell)| !cell.is_empty()) {
+        let part = parts.last_mut().expect("there is a header");
+        let line = regions.register_line(first).map_err(at((row.line, row.first_column)))?;
+        part.rows.push((line, row.line));
+        for (index, cell) in rest.iter().enumerate().filter(|(_, cell)| has_value(cell)) {
             let column = part.columns.get(index).copied().unwrap_or(Line::Nothing);
-            regions.add(file, &part.quantity, [line, column], cell)?;
+            let added =
+                file.with_decimal_point(cell).and_then(|cell| regions.add(part, [line, column], &cell));
+            added.map_err(at((row.line, row.first_column + 1 + index)))?;
         }
     }
 
-    regions.prune_and_check(file, &parts)?;
+    parts.iter().try_for_each(|part| part.check_symmetry(&regions.names))?;
+    regions.prune_and_check(&parts)?;
     Ok(regions.into_keys())
 }
 
-impl Quantity {
-    /// Parses the top-left cell. Returns `None` if it has no unit or contains an unknown word.
-    fn read(text: &str) -> Option<Self> {
-        let text = text.to_lowercase();
-        let words = text.split(|letter: char| !letter.is_alphanumeric() && !"/%".contains(letter));
+/// Parses the top-left cell of a header.
+fn quantity(header: &Row) -> Result<Quantity, Error> {
+    let Row { line, first_column, ref cells } = *header;
+    let quantity = match Quantity::parse(&cells[0]) {
+        _ if cells.len() == 1 => Err(Error::input("the header has only one column")
+            .hint("separate columns with commas, semicolons or tabs")),
+        // The corner is empty, rather than above an index.
+        Err(_) if first_column > 1 => Quantity::parse(""),
+        quantity => quantity,
+    };
+    quantity.map_err(at((line, 1)))
+}
 
-        let mut found = None;
-        let mut is_jitter = false;
-        let mut ways = 1.0;
-        for word in words.filter(|word| !word.is_empty()) {
-            found = Some(match word {
-                "s" => ("latency", word, 1.0),
-                "ms" => ("latency", word, 1e-3),
-                "us" | "µs" | "μs" => ("latency", word, 1e-6),
-                "%" => ("loss", word, 0.01),
-                "kbit/s" | "kbps" => ("rate", word, 1e3),
-                "mbit/s" | "mbps" => ("rate", word, 1e6),
-                "gbit/s" | "gbps" => ("rate", word, 1e9),
-                "loss" => found.unwrap_or(("loss", "", 1.0)),
-                "round" | "trip" | "rtt" => {
-                    ways = 2.0;
-                    continue;
-                }
-                "jitter" => {
-                    is_jitter = true;
-                    continue;
-                }
-                "one" | "way" | "latency" | "delay" | "rate" | "bandwidth" => continue,
-                _ => return None,
-            });
-        }
-
-        let (key, unit, factor) = found?;
-        let key = if is_jitter { "jitter" } else { key };
-        Some(Self { key, unit: unit.to_owned(), factor: factor / ways })
-    }
-
-    /// Converts a cell to a validated TOML value.
-    fn value(&self, file: TextFile<'_>, cell: &CsvCell) -> Result<Value, Error> {
-        let path = format!("network.between.{}", self.key);
-        let value = cell.number(&self.unit).map(|number| match self.key {
-            "loss" => Value::Float((number * self.factor * 1e9).round() / 1e9),
-            "rate" => format!("{}kbit", (number * self.factor / 1e3).round()).into(),
-            _ => format!("{}us", (number * self.factor * 1e6).round()).into(),
-        });
-
-        value.filter(|value| catalog::is_valid(&path, value)).ok_or_else(|| {
-            let expected = &catalog::fixed(&path).expect("it is a field of `ZoneLink`").takes;
-            let unit = if self.unit.is_empty() { String::new() } else { format!(" in {}", self.unit) };
-            file.error(cell, format!("invalid {}{unit}: {:?}", self.key, cell.text))
-                .hint(format!("expected {expected}"))
-        })
-    }
+/// Whether a cell has more than a placeholder such as `-` or `n/a`.
+fn has_value(cell: &str) -> bool {
+    cell.contains(char::is_alphanumeric)
+        && !["n/a", "na", "nan"].iter().any(|word| word.eq_ignore_ascii_case(cell))
 }
 
 impl RegionTable {
-    /// Locates the cell for a pair of regions, falling back to the top-left one.
-    fn locate(&self, region: usize, other: usize) -> CsvCell {
-        let cell = |from, to| {
-            let (_, line) = self.rows.iter().find(|(row, _)| *row == Line::Region(from))?;
-            let column = self.columns.iter().position(|column| *column == Line::Region(to))?;
-            Some((*line, column + 2))
+    fn row_of(&self, line: Line) -> Option<u64> {
+        self.rows.iter().find(|(row, _)| *row == line).map(|(_, number)| *number)
+    }
+
+    fn column_of(&self, line: Line) -> Option<usize> {
+        Some(self.corner.1 + 1 + self.columns.iter().position(|column| *column == line)?)
+    }
+
+    /// Locates the cell where two lines cross, in either order.
+    fn locate(&self, line: Line, other: Line) -> Option<Position> {
+        let cell = |row, column| self.row_of(row).zip(self.column_of(column));
+        cell(line, other).or_else(|| cell(other, line))
+    }
+
+    /// Rejects a row without a column and vice versa, which would become another region. A triangle may omit those
+    /// that would be empty.
+    fn check_symmetry(&self, names: &[String]) -> Result<(), Error> {
+        let [rows, columns] = [
+            self.pairs.iter().map(|pair| pair.0).collect_vec(),
+            self.pairs.iter().map(|pair| pair.1).collect(),
+        ];
+        let lone_row = rows.into_iter().unique().find(|row| self.column_of(Line::Region(*row)).is_none());
+        let lone_column =
+            columns.into_iter().unique().find(|column| self.row_of(Line::Region(*column)).is_none());
+        let is_triangle = self.pairs.iter().map(|&(from, to)| (from.min(to), from.max(to))).all_unique();
+        let has_diagonal = self.pairs.iter().any(|(from, to)| from == to);
+
+        let (region, position, problem) = match (lone_row, lone_column) {
+            (Some(row), _) if lone_column.is_none() || !is_triangle || has_diagonal => (
+                row,
+                self.row_of(Line::Region(row)).map(|line| (line, self.corner.1)),
+                "has a row, but no column",
+            ),
+            (_, Some(column)) if !is_triangle => {
+                let position = self.column_of(Line::Region(column)).map(|column| (self.corner.0, column));
+                (column, position, "has a column, but no row")
+            }
+            _ => return Ok(()),
         };
-        let (line, column) =
-            cell(region, other).or_else(|| cell(other, region)).unwrap_or((self.rows[0].1, 1));
-        CsvCell { text: String::new(), line, column }
+        let error = Error::input(format!("`{}` {problem}", names[region]))
+            .hint("spell each region alike in both places, and remove anything that isn't one");
+        Err(at(position.unwrap_or(self.corner))(error))
     }
 }
 
 impl Regions {
-    fn is_known_region(&self, cell: &CsvCell) -> bool {
-        self.names.contains(&to_zone_name(&cell.text))
+    fn find(&self, name: &str) -> Option<usize> {
+        self.indexes.get(&name.to_ascii_lowercase()).copied()
+    }
+
+    fn begin_table(&mut self, header: &Row) -> Result<RegionTable, Error> {
+        let quantity = quantity(header)?;
+        let names = (header.first_column..).zip(&header.cells).skip(1);
+        let columns = names.map(|(column, name)| self.register_line(name).map_err(at((header.line, column))));
+        let columns = columns.collect::<Result<_, _>>()?;
+        Ok(RegionTable {
+            quantity,
+            corner: (header.line, header.first_column),
+            columns,
+            rows: Vec::new(),
+            pairs: Vec::new(),
+        })
     }
 
     /// Classifies a row or column by its header cell, registering its region if it is new.
-    fn register_line(&mut self, file: TextFile<'_>, cell: &CsvCell) -> Result<Line, Error> {
-        let name = to_zone_name(&cell.text);
-        if cell.text.is_empty() {
+    fn register_line(&mut self, cell: &str) -> Result<Line, Error> {
+        if cell.is_empty() {
             return Ok(Line::Nothing);
         }
-        if name.to_lowercase().split('-').any(|word| SIZES.contains(&word)) {
-            return Ok(Line::Sizes);
-        }
-        if !is_name(&name) {
-            return Err(file
-                .error(cell, format!("invalid region name {:?}", cell.text))
-                .hint("use ASCII letters or digits"));
+        let name = to_zone_name(cell);
+        if let Some(region) = self.find(&name) {
+            return Ok(Line::Region(region));
         }
 
-        let known = self.names.iter().position(|known| *known == name);
-        if known.is_none() {
-            if self.names.len() == MAX_ZONES {
-                return Err(file.error(cell, "too many regions").hint(format!("use at most {MAX_ZONES}")));
-            }
-            self.names.push(name);
+        let lowercase = name.to_ascii_lowercase();
+        let mut words = lowercase.split(['-', '_']).filter(|word| !SIZE_FILLERS.contains(word)).peekable();
+        if words.peek().is_some() && words.all(|word| SIZES.contains(&word)) {
+            return Ok(Line::Sizes);
         }
-        Ok(Line::Region(known.unwrap_or(self.names.len() - 1)))
+
+        if STATISTICS.contains(&lowercase.as_str()) {
+            return Err(Error::input(format!("`{name}` is a statistic, not a region"))
+                .hint("remove its row or column"));
+        }
+        if !is_name(&name) {
+            return Err(Error::input(format!("invalid region name {:?}", shortened(cell)))
+                .hint("use a short name with letters or digits"));
+        }
+        if self.names.len() == MAX_ZONES {
+            return Err(Error::input(format!("more than {MAX_ZONES} regions")).hint("merge or remove some"));
+        }
+        self.indexes.insert(lowercase, self.names.len());
+        self.names.push(name);
+        Ok(Line::Region(self.names.len() - 1))
     }
 
     /// Adds the value of a cell. `lines` are its row and its column.
-    fn add(
-        &mut self,
-        file: TextFile<'_>,
-        quantity: &Quantity,
-        lines: [Line; 2],
-        cell: &CsvCell,
-    ) -> Result<(), Error> {
+    fn add(&mut self, part: &mut RegionTable, lines: [Line; 2], cell: &str) -> Result<(), Error> {
         let is_new = match lines {
             [Line::Region(from), Line::Region(to)] => {
-                let value = quantity.value(file, cell)?;
-                self.paths.entry((from, to)).or_default().insert(quantity.key.to_owned(), value).is_none()
+                let value = part.quantity.value(cell)?;
+                part.pairs.push((from, to));
+                self.paths
+                    .entry((from, to))
+                    .or_default()
+                    .insert(part.quantity.key.to_owned(), value)
+                    .is_none()
             }
             [Line::Region(region), Line::Sizes] | [Line::Sizes, Line::Region(region)] => {
-                let size = cell.number("%").ok_or_else(|| {
-                    file.error(cell, format!("invalid region size {:?}", cell.text)).hint("expected a number")
+                let size = quantity::number(cell, "%").ok_or_else(|| {
+                    Error::input(format!("invalid region size {:?}", shortened(cell)))
+                        .hint("expected a number")
                 })?;
                 self.sizes.insert(region, size).is_none()
             }
-            _ => return Err(file.error(cell, "value in an unnamed row or column").hint("add a region name")),
+            _ => return Err(Error::input("value in an unnamed row or column").hint("add a region name")),
         };
 
         if is_new {
             Ok(())
         } else {
-            Err(file.error(cell, "duplicate value").hint("remove the repeated row or column"))
+            Err(Error::input("duplicate value").hint("remove the repeated row or column"))
         }
     }
 
-    /// Drops empty regions, and checks that every table covers all remaining pairs.
-    fn prune_and_check(&mut self, file: TextFile<'_>, parts: &[RegionTable]) -> Result<(), Error> {
+    /// Drops the regions of size zero, and checks that every table covers all remaining pairs.
+    fn prune_and_check(&mut self, parts: &[RegionTable]) -> Result<(), Error> {
         if self.sizes.is_empty() {
             self.sizes = (0..self.names.len()).map(|region| (region, 1.0)).collect();
         }
+        if let Some(region) = (0..self.names.len()).find(|region| !self.sizes.contains_key(region)) {
+            let position = parts.iter().find_map(|part| part.locate(Line::Region(region), Line::Sizes));
+            let error = Error::input(format!("missing size of `{}`", self.names[region]))
+                .hint("add its number of nodes, or 0 to leave it out");
+            return Err(at(position.unwrap_or(parts[0].corner))(error));
+        }
+
         self.sizes.retain(|_, size| *size > 0.0);
         if self.sizes.is_empty() {
-            let first = CsvCell { text: String::new(), line: 1, column: 1 };
-            return Err(file
-                .error(&first, "no region has any nodes")
-                .hint("add a region with a nonzero size"));
+            return Err(Error::input("no region has any nodes").hint("add a region with a nonzero size"));
         }
 
-        let regions: Vec<_> = self.sizes.keys().copied().collect();
-        for part in parts {
+        for part in parts.iter().unique_by(|part| part.quantity.key) {
             let key = part.quantity.key;
             let has = |from, to| self.paths.get(&(from, to)).is_some_and(|path| path.contains_key(key));
-            for (index, &region) in regions.iter().enumerate() {
-                if let Some(&other) =
-                    regions[..index].iter().find(|other| !has(region, **other) && !has(**other, region))
-                {
-                    let first = &self.names[other];
-                    let second = &self.names[region];
-                    return Err(file
-                        .error(
-                            &part.locate(other, region),
-                            format!("missing {key} between `{first}` and `{second}`"),
-                        )
-                        .hint("add a value for at least one direction"));
-                }
+            let mut pairs = self.sizes.keys().copied().tuple_combinations();
+            if let Some((first, second)) =
+                pairs.find(|&(first, second)| !has(first, second) && !has(second, first))
+            {
+                let position = part.locate(Line::Region(first), Line::Region(second)).unwrap_or(part.corner);
+                let problem =
+                    format!("missing {key} between `{}` and `{}`", self.names[first], self.names[second]);
+                return Err(at(position)(
+                    Error::input(problem).hint("add a value for at least one direction"),
+                ));
             }
         }
-
         Ok(())
     }
 
@@ -307,9 +322,10 @@ fn table<const N: usize>(pairs: [(&str, Value); N]) -> Table {
     pairs.into_iter().map(|(key, value)| (key.to_owned(), value)).collect()
 }
 
-/// Sanitizes a region name, so `US East (Ohio)` becomes `US-East-Ohio`.
+/// Sanitizes a region name, so `US East (Ohio)` becomes `US-East-Ohio`, and `São Paulo` becomes `Sao-Paulo`.
 fn to_zone_name(name: &str) -> String {
-    let words = name.split(|letter: char| !letter.is_ascii_alphanumeric() && !"._-".contains(letter));
+    let ascii = deunicode(name);
+    let words = ascii.split(|letter: char| !letter.is_ascii_alphanumeric() && !"._-".contains(letter));
     words.filter(|word| !word.is_empty()).join("-")
 }
 
@@ -364,7 +380,10 @@ mod tests {
             "ms,a,b,c\na,,20,30\nb,,,40.5\nc,,,\n",
             "ms,a,b,c\na\nb,20\nc,30,40.5\n",
             "# measured in May\n\nms round trip\ta\tb\tc\na\t-\t40\t60\nb\t40\t-\t81\nc\t60\t81\t-\n",
-            "\u{feff}s; a; b; c\r\na; n/a; 0.02; 0.03\r\nb; ; ; 0.0405\r\n",
+            "s; a; b; c\r\na; n/a; 0.02; 0.03\r\nb; ; ; 0.0405\r\n",
+            "Latency;;;\r;;;\rMS;a;b;c;\rA;;20;30;\rB;20;;40,5;\r# one, two\rC;30;40,5;;\rSource: ping\n",
+            ",ms,a,b,c\n0,a,,20,30\n1,b,,,40.5\n",
+            "ms,á,b,ç\na\u{301},,20,30\nb,,,40.5\n",
             "rtt (us),\"a\",b,c\na,,40000 us,60000\nb,,,81000\n",
             "ms,a,b,c,Share of nodes\na,,20,30,7\nb,,,40.5,7\nc,,,,7\n",
         ] {
@@ -393,6 +412,31 @@ mod tests {
     }
 
     #[test]
+    fn a_triangle_needs_no_empty_row_or_column() {
+        for text in ["ms,b,edge nodes\na,20,30\nb,,40\n", "ms,a,b\nb,20\nedge nodes,30,40\n"] {
+            let scenario = scenario(text).expect(text);
+            assert_eq!(scenario.zones.len(), 3, "{text}");
+            assert_eq!([latency(&scenario, "a", "edge-nodes"), latency(&scenario, "b", "a")], [30.0, 20.0]);
+        }
+    }
+
+    #[test]
+    fn a_capital_b_means_bytes() {
+        let rate = |unit, cell| {
+            let scenario = scenario(&format!("ms,a,b\na,,1\n{unit},a,b\na,,{cell}\n")).ok()?;
+            scenario.network_between(0, 1).rate.bits_per_second
+        };
+        for (units, expected) in [
+            (["Mbps", "Mb/s", "MBit/s"], Some(100_000_000)),
+            (["MBps", "MB/s", "Bandwidth (MB/s)"], Some(800_000_000)),
+            (["MBPS", "mb/s", "MiB/s"], None),
+        ] {
+            assert_eq!(units.map(|unit| rate(unit, "100")), [expected; 3], "{units:?}");
+        }
+        assert_eq!([rate("Mbps", "100 mbit/s"), rate("Mbps", "100 MBps")], [Some(100_000_000), None]);
+    }
+
+    #[test]
     fn errors_name_the_cell() {
         let cases = [
             "\n",
@@ -406,7 +450,14 @@ mod tests {
             "ms,a,b\na,,-1\n",
             "ms,a,b\na,,1\na,,1\n",
             "ms,a,b\na,,1,4\n",
-            "ms,a,北京\na,,1\n",
+            "ms,a,?\na,,1\n",
+            "ms,a,b\na,,1\nb,1\nMittel,1,1\n",
+            "ms,a,b,Mittel\na,,1,1\nb,1,,1\n",
+            "ms,a,b,c\na,0,1,2\nb,,0,3\nsee,,,0\n",
+            "ms,a,b,Average\na,,1,1\n",
+            "ms,a,b,nodes\na,,1,5\nb,1\n",
+            "us\ta\tb\na\t\t1,250\n",
+            "km,a,b\na,,1\n% loss,a,b\na,,1\n",
             "ms,a,b\na,,1\nlost,a,b\na,,1\n",
             "ms,a,b\na,,1\nloss,a,b\na,,7\n",
         ];

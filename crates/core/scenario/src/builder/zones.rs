@@ -7,7 +7,7 @@ use toml::{Table, Value};
 
 use crate::{
     Scenario, ScenarioBuilder, Writer, Zone,
-    builder::{regions, table::TextFile},
+    builder::regions,
     settings::{
         built_in::topologies::TOPOLOGIES,
         syntax::{node_selector::UnknownZone, paths},
@@ -21,7 +21,7 @@ impl ScenarioBuilder {
         let mut topology = match (paths::take(layer, regions::KEY), layer.remove("topology")) {
             (Some(matrix), _) => {
                 let (name, text) = self.file(regions::KEY, &matrix)?;
-                regions::read(TextFile { name: &name, text: &text })?
+                regions::read(&text).map_err(|error| error.context(name))?
             }
             (None, Some(name)) => expand(&name),
             (None, None) => return Ok(()),
@@ -40,7 +40,7 @@ impl ScenarioBuilder {
 /// Expands a topology name into scenario keys.
 fn expand(name: &Value) -> Table {
     match TOPOLOGIES.into_iter().find(|(candidate, _)| name.as_str() == Some(candidate)) {
-        Some((name, text)) => regions::read(TextFile { name, text }).expect("a built-in table is valid"),
+        Some((_, text)) => regions::read(text).expect("a built-in table is valid"),
         None => Table::new(),
     }
 }

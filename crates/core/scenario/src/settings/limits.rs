@@ -4,7 +4,7 @@
 pub const MAX_NODES: usize = 1_000_000;
 
 /// Maximum number of nodes that join mid-run. The recorder keeps state for every (new node, observer) pair.
-pub(crate) const MAX_JOINING_NODES: f64 = 10_000.0;
+pub const MAX_JOINING_NODES: f64 = 10_000.0;
 
 /// Only some protocols accept writes above [`MAX_VALUE_BYTES`](rumormill_protocol::MAX_VALUE_BYTES).
 pub const MAX_WRITE_BYTES: usize = 10 << 20;
@@ -21,3 +21,12 @@ pub const MAX_FAULTS: usize = 10_000;
 
 /// The highest value of `cluster.keys_per_node`.
 pub const MAX_KEYS_PER_NODE: usize = 65_536;
+
+/// The maximum number of values of a swept key.
+pub const MAX_SWEPT_VALUES: usize = 100;
+
+/// The maximum of cases × repetitions.
+pub const MAX_RUNS: usize = 10_000;
+
+/// A run holds each write of a trace in memory until it has spread.
+pub const MAX_WRITES_IN_A_SECOND: usize = 1_000_000;

@@ -63,8 +63,9 @@ pub struct NetworkSettings {
     pub congestion_control: CongestionControl,
     /// Latency matrix between regions, such as latencies.csv. Replaces all zones and the links between them.
     /// The first row and column name the regions, and the top-left cell gives the unit: `ms` for one-way
-    /// latency or `ms round trip`. An optional `nodes` column sets the region sizes. Further tables in the
-    /// same file can set `ms jitter`, `% loss` and `mbit/s`.
+    /// latency or `ms round trip`. An optional `nodes` column sets the size of every region. Further tables in
+    /// the same file can set `ms jitter`, `% loss`, and `mbit/s` or `MB/s`. Names lose their accents and spaces, so
+    /// `São Paulo` is the zone `Sao-Paulo`.
     #[schemars(extend("x-expected" = FILE_EXPECTED))]
     matrix: Option<String>,
     /// Links between zones.

@@ -51,6 +51,16 @@ impl ProtocolSettings {
         self.explicit.get(name).map(paths::unquoted)
     }
 
+    /// The keys that the scenario sets.
+    pub fn explicit_names(&self) -> impl Iterator<Item = &String> {
+        self.explicit.keys()
+    }
+
+    /// Whether the protocol has declared a key that the scenario sets. A library accepts others too.
+    pub fn declares(&self, name: &str) -> bool {
+        self.values.contains_key(name)
+    }
+
     /// What the protocol needs to configure a node of this cluster.
     pub fn setup(&self, cluster: ClusterShape) -> NodeSetup {
         let texts = self.explicit.iter().map(|(name, value)| (name.clone(), paths::unquoted(value)));

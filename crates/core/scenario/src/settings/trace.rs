@@ -90,6 +90,8 @@ pub struct TraceOutline {
     pub peak_writes_per_second: usize,
     /// The number of deletes that aren't replayed because their key doesn't exist.
     pub skipped_deletes: u64,
+    /// The number of the file's crashes, leaves and joins that only repeat their node's previous one.
+    pub skipped_repeats: u64,
     /// The number of keys that are left out because their node is down for the whole window.
     pub omitted_keys: u64,
     /// The state at its largest.
@@ -127,7 +129,7 @@ pub struct TraceNode {
 }
 
 /// An event that starts or stops a node.
-#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum MembershipChange {
     /// A new node joins, or a crashed one restarts.
     Join,

@@ -1,7 +1,8 @@
 //! Assigns nodes to zones (`[[zones]]`) and configures the links between them (`[[network.between]]`).
 
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
+use itertools::Itertools;
 use rumormill_protocol::{
     Error,
     settings::{As, Fraction},
@@ -88,10 +89,15 @@ impl Scenario {
 
     /// The path from each zone to each zone, or the only one if there are no zones.
     pub fn network_paths(&self) -> impl Iterator<Item = NetworkPath> {
-        let zones = self.zones.len();
-        let between =
-            (0..zones).flat_map(move |from| (0..zones).map(move |to| self.network_between(from, to)));
-        between.chain((zones == 0).then(|| self.path(&ZoneLink::default())))
+        // Searching the list for each pair would take 16 million steps with 64 zones.
+        let links = self.network.between.iter().rev().map(|link| (link.zones.each_ref(), link));
+        let links: BTreeMap<_, _> = links.collect();
+        let names = self.zones.iter().map(|zone| &zone.name);
+        let between = names.clone().cartesian_product(names).map(move |(from, to)| {
+            let link = links.get(&[from, to]).or_else(|| links.get(&[to, from]));
+            self.path(link.copied().unwrap_or(&ZoneLink::default()))
+        });
+        between.chain(self.zones.is_empty().then(|| self.path(&ZoneLink::default())))
     }
 
     fn path(&self, link: &ZoneLink) -> NetworkPath {

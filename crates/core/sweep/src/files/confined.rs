@@ -1,11 +1,15 @@
 //! File access within an untrusted directory, guarding against symlinks and path traversal.
 
 use std::{
-    fs, io,
+    fs::{self, File},
+    io::{self, Read},
     path::{Component, Path, PathBuf},
 };
 
-const MAX_FILE_BYTES: u64 = 256 << 20;
+use rumormill_protocol::Error;
+
+/// The maximum size of a result's file.
+pub const MAX_FILE_BYTES: usize = 256 << 20;
 
 /// Joins `name` to `directory`. The path need not exist, and `directory` itself may be a symlink because the
 /// user chose it.
@@ -24,27 +28,36 @@ pub fn safe_join(directory: &Path, name: impl AsRef<Path>) -> io::Result<PathBuf
     Ok(path)
 }
 
-/// Reads a file whose directory is trusted.
+/// Reads a text file whose directory is trusted.
 ///
 /// # Errors
-/// If it is unreadable, too large, a link, a pipe or a device.
-pub fn read_file(path: &Path) -> io::Result<Vec<u8>> {
-    reject_link(path)?;
-    if fs::metadata(path)?.len() > MAX_FILE_BYTES {
-        return Err(io::Error::other("the file is too large"));
-    }
-    fs::read(path)
+/// If it is unreadable, too large, not text, a link, a pipe or a device.
+pub fn read_file(path: &Path) -> Result<String, Error> {
+    let file = open(path).map_err(|error| Error::input(format!("failed to read the file: {error}")))?;
+    rumormill_text::read(file, MAX_FILE_BYTES)
 }
 
-/// Reads a file below a directory, or returns `None` if it doesn't exist.
+/// Reads the bytes of a file below a directory, or returns `None` if it doesn't exist.
 ///
 /// # Errors
-/// As [`safe_join()`] and [`read_file`].
+/// As [`safe_join()`], and if the file is unreadable or too large.
 pub fn read_if_present(directory: &Path, name: &str) -> io::Result<Option<Vec<u8>>> {
-    match read_file(&safe_join(directory, name)?) {
+    let mut content = Vec::new();
+    match open(&safe_join(directory, name)?).and_then(|mut file| file.read_to_end(&mut content)) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-        content => content.map(Some),
+        read => read.map(|_| Some(content)),
     }
+}
+
+fn open(path: &Path) -> io::Result<File> {
+    reject_link(path)?;
+    if fs::metadata(path)?.len() > MAX_FILE_BYTES as u64 {
+        return Err(io::Error::other(format!(
+            "the file is larger than the limit of {} MiB",
+            MAX_FILE_BYTES >> 20
+        )));
+    }
+    File::open(path)
 }
 
 /// Applies [`reject_link`] to everything below a directory. A subdirectory that can't be listed is an error too,

@@ -24,9 +24,8 @@ pub fn read(path: &Path) -> Result<Run, Error> {
         Error::input(format!("invalid result file: impossible value {number:e} for `{name}`"))
     };
 
-    let content = confined::read_file(path)
-        .map_err(|error| Error::input(format!("failed to read the file: {error}")))?;
-    let mut json: Value = serde_json::from_slice(&content).map_err(malformed)?;
+    let content = confined::read_file(path)?;
+    let mut json: Value = serde_json::from_str(&content).map_err(malformed)?;
     schema::RUN.upgrade(&mut json)?;
     if let Some((path, number)) = huge_number(&json, "") {
         return Err(impossible(path, number));

@@ -25,9 +25,13 @@ struct Header {
 /// # Errors
 /// If the summary is unreadable or too large, or refers to paths outside `directory`.
 pub fn read(directory: &Path) -> Result<Option<Summary>, Error> {
-    let content = super::confined::read_if_present(directory, Summary::FILE)
+    let path = super::confined::safe_join(directory, Summary::FILE)
         .map_err(|error| Error::input(format!("failed to read summary.json: {error}")))?;
-    content.map(|content| parse(&content, directory)).transpose()
+    if path.try_exists().is_ok_and(|exists| !exists) {
+        return Ok(None);
+    }
+    let content = super::confined::read_file(&path).map_err(|error| error.context(Summary::FILE))?;
+    parse(&content, directory).map(Some)
 }
 
 /// Reads a summary from a file with any name. Returns `None` if the file holds other JSON, such as a single run.
@@ -40,29 +44,28 @@ pub fn read_file(path: &Path) -> Result<Option<Summary>, Error> {
         rows: Option<IgnoredAny>,
     }
 
-    let content = super::confined::read_file(path)
-        .map_err(|error| Error::input(format!("failed to read the file: {error}")))?;
-    let Shape { rows } = serde_json::from_slice(&content)
+    let content = super::confined::read_file(path)?;
+    let Shape { rows } = serde_json::from_str(&content)
         .map_err(|error| Error::input(format!("invalid result file: {error}")))?;
     rows.map(|_| parse(&content, path.parent().unwrap_or(path))).transpose()
 }
 
-fn deserialize(content: &[u8]) -> Result<Summary, Error> {
+fn deserialize(content: &str) -> Result<Summary, Error> {
     let malformed = |error| Error::input(format!("invalid summary.json: {error}"));
-    let Header { schema_version } = serde_json::from_slice(content).map_err(malformed)?;
+    let Header { schema_version } = serde_json::from_str(content).map_err(malformed)?;
 
     // A JSON tree takes several times the memory of a large summary, so only an upgrade builds one.
     let summary = if schema::SUMMARY.upgrades_from(schema_version)?.is_empty() {
-        serde_json::from_slice(content)
+        serde_json::from_str(content)
     } else {
-        let mut json = serde_json::from_slice(content).map_err(malformed)?;
+        let mut json = serde_json::from_str(content).map_err(malformed)?;
         schema::SUMMARY.upgrade(&mut json)?;
         serde_json::from_value(json)
     };
     summary.map_err(|error| malformed(error).hint(schema::MAYBE_NEWER))
 }
 
-fn parse(content: &[u8], directory: &Path) -> Result<Summary, Error> {
+fn parse(content: &str, directory: &Path) -> Result<Summary, Error> {
     let summary = deserialize(content)?;
     // If a diff passed for runs, its baseline would be compared with itself.
     let has_baseline = summary.rows.iter().any(|row| row.variant.split(' ').next() == Some("old"));

@@ -1,30 +1,19 @@
 //! Reads scenarios and other small text files, with a size limit.
 
-use std::{
-    fs::File,
-    io::{self, Read},
-    path::Path,
-};
+use std::{fs::File, io, path::Path};
 
 use rumormill_protocol::{Error, ErrorKind};
 use rumormill_results::Summary;
+use rumormill_text::MAX_CONFIG_BYTES;
 
 use super::result::{RESULT, SCENARIO};
-
-const MAX_FILE_BYTES: u64 = 1 << 20;
 
 /// Reads a scenario or a configuration file.
 ///
 /// # Errors
-/// If the file is unreadable, or longer than 1 MiB.
+/// If the file is unreadable, too large or not text.
 pub fn read_text(path: &Path) -> Result<String, Error> {
-    let mut text = String::new();
-    let read = File::open(path).and_then(|file| file.take(MAX_FILE_BYTES + 1).read_to_string(&mut text));
-    read.map_err(unreadable)?;
-    if text.len() as u64 > MAX_FILE_BYTES {
-        return Err(Error::input(format!("the file is larger than {MAX_FILE_BYTES} bytes")));
-    }
-    Ok(text)
+    rumormill_text::read(File::open(path).map_err(unreadable)?, MAX_CONFIG_BYTES)
 }
 
 /// Reads a file from an untrusted directory, such as a result's or a scenario's.

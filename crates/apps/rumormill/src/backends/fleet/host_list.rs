@@ -7,11 +7,11 @@ use rumormill_protocol::Error;
 /// Far longer than any host name, but short enough to bound the work of expanding a pattern.
 const MAX_PATTERN_BYTES: usize = 4_096;
 
-/// Parses at most `count_max` hosts, which are separated by commas or line breaks. Lines that start with `#`
-/// are comments.
+/// Parses at most `count_max` hosts, which are separated by commas or line breaks. A `#` at the start of a
+/// word begins a comment.
 pub(super) fn parse(text: &str, count_max: usize) -> Result<Vec<String>, Error> {
     let mut hosts = Vec::new();
-    let lines = text.lines().filter(|line| !line.trim_start().starts_with('#'));
+    let lines = text.split(['\n', '\r']).map(without_comment);
     for pattern in lines.flat_map(split_outside_brackets).map(str::trim).filter(|pattern| !pattern.is_empty())
     {
         hosts.extend(expand(pattern, count_max)?);
@@ -22,6 +22,12 @@ pub(super) fn parse(text: &str, count_max: usize) -> Result<Vec<String>, Error> 
         }
     }
     Ok(hosts)
+}
+
+fn without_comment(line: &str) -> &str {
+    let starts_word =
+        |start: &usize| !line[..*start].ends_with(|last: char| !last.is_whitespace() && last != ',');
+    &line[..line.match_indices('#').map(|(start, _)| start).find(starts_word).unwrap_or(line.len())]
 }
 
 fn split_outside_brackets(line: &str) -> impl Iterator<Item = &str> {
@@ -40,9 +46,11 @@ fn expand(pattern: &str, count_max: usize) -> Result<Vec<String>, Error> {
         Error::input(format!("invalid host `{}` in `--hosts`", pattern.escape_debug()))
             .hint("expected hosts or numeric ranges, such as `a,user@b:2222,node[01-04,07]`")
     };
+    // Spreadsheets add quotes and semicolons, and editors invisible characters.
+    let is_stray =
+        |letter: char| "\"';".contains(letter) || !letter.is_alphanumeric() && !letter.is_ascii_punctuation();
     // ssh would interpret a leading dash as an option.
-    if pattern.starts_with('-') || pattern.contains(char::is_whitespace) || pattern.len() > MAX_PATTERN_BYTES
-    {
+    if pattern.starts_with('-') || pattern.contains(is_stray) || pattern.len() > MAX_PATTERN_BYTES {
         return Err(invalid());
     }
 
@@ -122,6 +130,15 @@ mod tests {
     fn users_ports_and_ipv6_addresses_are_preserved() {
         let hosts = parse("me@10.0.0.[1-2]:22,[::1]:2222,me@[fe80::1%eth0]", 10).expect("valid hosts");
         assert_eq!(hosts, ["me@10.0.0.1:22", "me@10.0.0.2:22", "[::1]:2222", "me@[fe80::1%eth0]"]);
+    }
+
+    #[test]
+    fn comments_and_line_endings_are_no_part_of_a_host() {
+        let hosts = parse("# rack 1\ra # old, slow\r\n\tb,#spare\nme#EXT#@c\t#", 10).expect("valid hosts");
+        assert_eq!(hosts, ["a", "b", "me#EXT#@c"]);
+        for text in ["a\n\u{feff}b", "a\u{200b}", "a;b", "\"a\""] {
+            assert!(parse(text, 10).is_err(), "{text}");
+        }
     }
 
     #[test]

@@ -9,13 +9,11 @@ use crate::{
     catalog::{self, search::unknown_key_error},
     settings::{
         built_in::workloads,
+        limits::MAX_SWEPT_VALUES,
         syntax::paths::{self, invalid_value},
         trace,
     },
 };
-
-/// The maximum number of values per key.
-const MAX_VALUES: usize = 100;
 
 /// A swept key and its values.
 #[derive(Clone, Debug, PartialEq)]
@@ -36,8 +34,8 @@ impl Axis {
             return conflict("cannot be swept".to_owned(), hint);
         }
 
-        let Some(list) = list.as_array().filter(|list| (1..=MAX_VALUES).contains(&list.len())) else {
-            let expected = format!("a list of 1 to {MAX_VALUES} values, each {}", key.takes);
+        let Some(list) = list.as_array().filter(|list| (1..=MAX_SWEPT_VALUES).contains(&list.len())) else {
+            let expected = format!("a list of 1 to {MAX_SWEPT_VALUES} values, each {}", key.takes);
             return Err(invalid_value(shown, list, expected));
         };
 

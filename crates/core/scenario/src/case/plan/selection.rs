@@ -17,7 +17,7 @@ const TRACE_HINT: &str = "put the event in the trace, or add listeners to target
 /// Selects every fault's nodes, deterministically for a given seed, and returns the faults sorted by time.
 ///
 /// - A fault gets exactly the requested number of nodes, or the scenario is rejected.
-/// - A node is stopped at most once, and random selection avoids conflicts with explicitly listed nodes.
+/// - Only a listed node is stopped more than once, and random selection avoids those.
 /// - Other faults may share nodes, and prefer those that never crash or leave.
 /// - Restarts choose a seed node only if they run out of other nodes. If the cluster boots by joining, so
 ///   do all other faults.

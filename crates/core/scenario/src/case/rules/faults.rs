@@ -1,9 +1,14 @@
 //! Validation of fault timing and target nodes.
 
-use std::{collections::BTreeSet, ops::Range, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::Range,
+    time::Duration,
+};
 
 use humantime::format_duration;
-use rumormill_protocol::{Error, NodeId};
+use itertools::Itertools;
+use rumormill_protocol::Error;
 
 use crate::{
     Case, Fault, FaultKind, FaultSettings, Phases, PlannedFault, RecurrenceTiming, Scenario,
@@ -26,21 +31,16 @@ pub(super) fn check(scenario: &Scenario) -> Result<(), Error> {
     fault_lead_time(&scenario.phases)?;
     check_fault_count(scenario)?;
 
-    // A node stops at most once, so no two faults can list it.
-    let mut stopped = BTreeSet::new();
     for fault in &scenario.faults {
         recurrence(fault, nodes)?;
         check_times(fault, &scenario.phases)?;
         if fault.kind == FaultKind::Rekey {
             check_key_count(fault, nodes)?;
         }
-        if fault.kind.stops_nodes() {
-            listed_nodes(fault, nodes, &mut stopped)?;
-        } else {
-            listed_nodes(fault, nodes, &mut BTreeSet::new())?;
-        }
+        check_listed_nodes(fault, nodes)?;
     }
 
+    check_repeated_stops(&scenario.faults)?;
     check_outages(&scenario.faults, nodes)
 }
 
@@ -160,8 +160,9 @@ fn check_key_count(rekey: &Fault, nodes: usize) -> Result<(), Error> {
     Ok(())
 }
 
-/// Adds the fault's listed nodes to `taken`, rejecting duplicates and nonexistent IDs.
-fn listed_nodes(fault: &Fault, nodes: usize, taken: &mut BTreeSet<NodeId>) -> Result<(), Error> {
+/// Rejects duplicates and nonexistent IDs.
+fn check_listed_nodes(fault: &Fault, nodes: usize) -> Result<(), Error> {
+    let mut taken = BTreeSet::new();
     for id in fault.listed_nodes().unwrap_or_default() {
         if id.index() >= nodes {
             let problem = format!("contains node {}, which does not exist", id.0);
@@ -170,8 +171,26 @@ fn listed_nodes(fault: &Fault, nodes: usize, taken: &mut BTreeSet<NodeId>) -> Re
         }
         if !taken.insert(id) {
             let problem = format!("contains node {} twice", id.0);
-            let hint = "list each node once per fault, and in at most one crash, leave or restart";
-            return conflict("fault.nodes", problem, hint);
+            return conflict("fault.nodes", problem, "list each node once per fault");
+        }
+    }
+    Ok(())
+}
+
+/// Checks that a listed node is back before another fault stops it.
+fn check_repeated_stops(faults: &[Fault]) -> Result<(), Error> {
+    let mut back_at = BTreeMap::new();
+    for fault in faults.iter().filter(|fault| fault.kind.stops_nodes()).sorted_by_key(|fault| fault.at) {
+        let end = fault.span().end.saturating_add(fault.over);
+        for id in fault.listed_nodes().unwrap_or_default() {
+            if back_at.insert(id, end).is_some_and(|earlier_end| earlier_end >= fault.at) {
+                let problem = format!(
+                    "stops node {} at {}, when another fault may keep it down",
+                    id.0,
+                    format_duration(fault.at)
+                );
+                return conflict("fault.nodes", problem, "stop it again only after its restart has ended");
+            }
         }
     }
     Ok(())

@@ -1,5 +1,7 @@
 //! Validation of zones and the links between them.
 
+use std::collections::BTreeSet;
+
 use rumormill_protocol::Error;
 
 use crate::{
@@ -23,11 +25,12 @@ pub(super) fn check(scenario: &Scenario) -> Result<(), Error> {
         return Err(Error::conflict("zones.nodes", problem, "adjust the zone sizes to add up to 100%"));
     }
 
-    for (index, pair) in scenario.network.between.iter().enumerate() {
+    let mut linked = BTreeSet::new();
+    for pair in &scenario.network.between {
         if let Some(name) = pair.zones.iter().find(|name| scenario.zone(name).is_none()) {
             return Err(unknown_zone_error("network.between.zones", name, &scenario.zones));
         }
-        if scenario.network.between[..index].iter().any(|earlier| earlier.zones == pair.zones) {
+        if !linked.insert(&pair.zones) {
             let problem = format!("defines the link between {} twice", pair.zones.join(" and "));
             return Err(Error::conflict("network.between", problem, "merge the two entries"));
         }

@@ -1,0 +1,195 @@
+//! Reads CSV, TSV and Markdown tables row by row.
+
+use std::{
+    borrow::Cow,
+    fmt::Display,
+    io::{BufReader, Read},
+};
+
+use csv::{Reader, ReaderBuilder, StringRecord};
+use rumormill_protocol::{Error, format_count};
+
+use crate::{
+    decimals::Decimals,
+    header::{self, Header},
+    lines::Lines,
+    not_utf8,
+};
+
+/// The maximum number of cells in a row. A spreadsheet has no more.
+pub const MAX_COLUMNS: usize = 16_384;
+
+/// The rows below a header.
+///
+/// Cells may be separated by commas, semicolons, tabs or bars, and lines may have any ending. Titles above the
+/// header, empty rows, spaces around cells and an index column without a name are skipped.
+pub struct Table<R> {
+    reader: Reader<BufReader<Lines<R>>>,
+    record: StringRecord,
+    dialect: Dialect,
+    decimals: Decimals,
+    header_line: u64,
+    /// Whether any row that starts with `#` is a comment. Otherwise, only one with a single cell is.
+    pub has_comments: bool,
+}
+
+/// A row that isn't empty.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Row {
+    /// The line on which it starts, counted from 1.
+    pub line: u64,
+    /// The column of its first cell, counted from 1.
+    pub first_column: usize,
+    /// Its cells, up to the last one that isn't empty.
+    pub cells: Vec<String>,
+}
+
+/// How a file splits its rows.
+#[derive(Clone, Copy)]
+pub(crate) struct Dialect {
+    pub(crate) separator: u8,
+    /// The columns at the start that have no name, such as the index that pandas writes.
+    pub(crate) unnamed_columns: usize,
+}
+
+impl<R: Read> Table<R> {
+    /// Reads [decoded](crate::decode) text up to the first row that `parse_header` accepts. Returns `None` if there
+    /// are no rows.
+    ///
+    /// # Errors
+    /// If the text is unreadable, or has data before any header.
+    pub fn open<H>(
+        text: R,
+        parse_header: impl Fn(&Row) -> Result<H, Error>,
+    ) -> Result<Option<(H, Self)>, Error> {
+        let mut text = BufReader::new(Lines::new(text));
+        let Some(Header { parsed, dialect, line }) = header::find(&mut text, parse_header)? else {
+            return Ok(None);
+        };
+
+        let table = Self {
+            reader: dialect.reader(text),
+            record: StringRecord::new(),
+            dialect,
+            decimals: Decimals::new(dialect.separator),
+            header_line: line,
+            has_comments: false,
+        };
+        Ok(Some((parsed, table)))
+    }
+
+    /// Returns the next row, or `None` at the end.
+    ///
+    /// # Errors
+    /// If the row is unreadable or malformed. The error names its line.
+    pub fn read(&mut self) -> Result<Option<Row>, Error> {
+        while let Some(line) = self.read_record()? {
+            let is_comment = self.record[0].trim_start().starts_with('#')
+                && (self.has_comments || self.record.iter().skip(1).all(str::is_empty));
+            if is_comment {
+                continue;
+            }
+
+            let row = self
+                .dialect
+                .row(&self.record, line)
+                .map_err(|error| error.context(format!("line {line}")))?;
+            if row.is_some() {
+                return Ok(row);
+            }
+        }
+        Ok(None)
+    }
+
+    /// Replaces the decimal comma of a cell that starts with a number.
+    ///
+    /// # Errors
+    /// If the comma may be a thousands separator, or earlier numbers had another decimal mark.
+    pub fn with_decimal_point<'a>(&mut self, cell: &'a str) -> Result<Cow<'a, str>, Error> {
+        self.decimals.with_point(cell)
+    }
+
+    /// Returns the line on which the record starts, or `None` at the end.
+    fn read_record(&mut self) -> Result<Option<u64>, Error> {
+        let next_line = self.header_line + self.reader.position().line();
+        let mut record = std::mem::take(&mut self.record).into_byte_record();
+        self.reader.get_mut().get_mut().row_bytes = 0;
+        let has_record = self.reader.read_byte_record(&mut record);
+        if !has_record.map_err(|error| unreadable(error).context(format!("line {next_line}")))? {
+            return Ok(None);
+        }
+
+        // The parser skips empty lines, so count back from the end of the record.
+        let is_unclosed = self.reader.get_ref().get_ref().is_past_end;
+        let inner_breaks = record.as_slice().iter().filter(|byte| **byte == b'\n').count() as u64;
+        let line = self.header_line + self.reader.position().line() - inner_breaks - u64::from(!is_unclosed);
+
+        let at_line = |error: Error| error.context(format!("line {line}"));
+        if is_unclosed {
+            return Err(at_line(
+                Error::input("unclosed quote").hint("quote the cell, and double each quote inside it"),
+            ));
+        }
+        self.record = StringRecord::from_byte_record(record).map_err(|_| at_line(not_utf8()))?;
+        Ok(Some(line))
+    }
+}
+
+impl Dialect {
+    pub(crate) fn reader<R: Read>(self, text: R) -> Reader<R> {
+        ReaderBuilder::new().has_headers(false).flexible(true).delimiter(self.separator).from_reader(text)
+    }
+
+    /// Whether a header's cell stands for no name.
+    pub(crate) fn is_unnamed(name: &str) -> bool {
+        let name = name.trim().to_lowercase();
+        name.is_empty() || name == "index" || name.starts_with("unnamed: ")
+    }
+
+    /// Returns `None` for an empty row, and for the rule below a Markdown header.
+    pub(crate) fn row(self, record: &StringRecord, line: u64) -> Result<Option<Row>, Error> {
+        if record.len() > MAX_COLUMNS {
+            return Err(Error::input(format!(
+                "the row has more than {} cells",
+                format_count(MAX_COLUMNS as u64)
+            )));
+        }
+        let is_markdown = self.separator == b'|';
+        if is_markdown && record.as_slice().trim_matches(['-', ':', ' ']).is_empty() {
+            return Ok(None);
+        }
+
+        let is_index = |cell: &str| cell.trim().parse::<u64>().is_ok() || Self::is_unnamed(cell);
+        if let Some(column) = record.iter().take(self.unnamed_columns).position(|cell| !is_index(cell)) {
+            return Err(Error::input(format!("column {} has a value, but no name", column + 1))
+                .hint("name the column in the header, or remove it"));
+        }
+
+        let mut cells =
+            record.iter().skip(self.unnamed_columns).map(content).collect::<Result<Vec<_>, _>>()?;
+        cells.truncate(cells.iter().rposition(|cell| !cell.is_empty()).map_or(0, |last| last + 1));
+        // The bar at the start of a Markdown row doesn't end a column.
+        let first_column = (self.unnamed_columns + usize::from(!is_markdown)).max(1);
+        Ok((!cells.is_empty()).then_some(Row { line, first_column, cells }))
+    }
+}
+
+/// Removes the spaces around a cell. The parser doesn't recognize a quote that follows them.
+fn content(cell: &str) -> Result<String, Error> {
+    let trimmed = cell.trim();
+    let Some(quoted) = trimmed.strip_prefix('"').filter(|_| !cell.starts_with('"')) else {
+        return Ok(trimmed.to_owned());
+    };
+
+    let inside = quoted.strip_suffix('"').filter(|inside| !inside.replace("\"\"", "").contains('"'));
+    inside.map(|inside| inside.replace("\"\"", "\"").trim().to_owned()).ok_or_else(|| {
+        Error::input("a space precedes a quoted cell that contains a separator").hint("remove the space")
+    })
+}
+
+pub(crate) fn unreadable(error: impl Display) -> Error {
+    Error::input(error.to_string())
+}
+
+#[cfg(test)]
+mod tests;
