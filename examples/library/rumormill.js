@@ -23,17 +23,23 @@ const NS_PER_MS = 1e6;
 // Libraries can mistake a time near 0 for a missing one.
 const FIRST_DATE = Date.UTC(2026, 0);
 
-const given = {};
 const read = new Set();
 
-/** All keys of [node] in the scenario, as text. rumormill reports those that no node looks up. */
-const settings = new Proxy(given, {
-  get: (target, name) => note(name) ?? target[name],
-  has: (target, name) => note(name) ?? name in target,
-});
+/**
+ * All keys of [node] in the scenario, as text. rumormill reports those that no node looks up. The prototype sees
+ * the lookups of keys that aren't set.
+ */
+const settings = Object.create(new Proxy({}, { get: (object, name) => note(name) ?? object[name] }));
+
+function define(name, value) {
+  const get = () => note(name) ?? value;
+  const set = (other) => (value = other);
+  Object.defineProperty(settings, name, { get, set, enumerable: true, configurable: true });
+}
 
 function note(name) {
-  if (typeof name !== "string" || read.has(name) || nodes.size === 0) return;
+  // The settings arrive after the adapter's own imports have run.
+  if (typeof name !== "string" || read.has(name) || Object.keys(settings).length === 0) return;
   read.add(name);
   stdout.write(`reads ${name}\n`);
 }
@@ -124,7 +130,7 @@ async function run(Class, ...declarations) {
     if (word === "version") {
       forget();
     } else if (word === "set") {
-      given[first] = rest.join(" ");
+      define(first, rest.join(" "));
     } else if (word === "start") {
       const [generation, seed, how, ...known] = rest;
       const me = Number(first);
@@ -177,7 +183,7 @@ async function serve(node, sender, connection, data = "") {
 /** A new run begins. */
 function forget() {
   nodes.clear();
-  for (const name in given) delete given[name];
+  for (const name of Object.keys(settings)) delete settings[name];
   read.clear();
   stdout.write("reads\n");
   now = 0;

@@ -55,6 +55,10 @@ class _Settings(dict):
         self._note(name)
         return super().pop(name, *default)
 
+    def setdefault(self, name, default=None):
+        self._note(name)
+        return super().setdefault(name, default)
+
     def items(self):
         return [(name, self[name]) for name in self]
 

@@ -51,7 +51,7 @@ pub(crate) fn find<H>(
                     has_data |= is_data(&row, width);
                     match parse(&row) {
                         Ok(parsed) => return Ok(Some(Header { parsed, dialect, line })),
-                        Err(error) => (width, error),
+                        Err(error) => (width + dialect.unnamed_columns.min(1), error),
                     }
                 }
             };

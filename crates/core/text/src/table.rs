@@ -81,7 +81,8 @@ impl<R: Read> Table<R> {
     /// Returns the next row, or `None` at the end.
     ///
     /// # Errors
-    /// If the row is unreadable or malformed. The error names its line.
+    /// If the row is unreadable or malformed. The error names its line. At the end, also if the decimal mark may
+    /// be a thousands separator.
     pub fn read(&mut self) -> Result<Option<Row>, Error> {
         while let Some(line) = self.read_record()? {
             let is_comment = self.record[0].trim_start().starts_with('#')
@@ -98,13 +99,13 @@ impl<R: Read> Table<R> {
                 return Ok(row);
             }
         }
-        Ok(None)
+        self.decimals.finish().map(|()| None)
     }
 
     /// Replaces the decimal comma of a cell that starts with a number.
     ///
     /// # Errors
-    /// If the comma may be a thousands separator, or earlier numbers had another decimal mark.
+    /// If earlier numbers had another decimal mark.
     pub fn with_decimal_point<'a>(&mut self, cell: &'a str) -> Result<Cow<'a, str>, Error> {
         self.decimals.with_point(cell)
     }
@@ -155,7 +156,7 @@ impl Dialect {
             )));
         }
         let is_markdown = self.separator == b'|';
-        if is_markdown && record.as_slice().trim_matches(['-', ':', ' ']).is_empty() {
+        if is_markdown && record.as_slice().trim_matches(['-', ':', '+', ' ']).is_empty() {
             return Ok(None);
         }
 
@@ -183,7 +184,7 @@ fn content(cell: &str) -> Result<String, Error> {
 
     let inside = quoted.strip_suffix('"').filter(|inside| !inside.replace("\"\"", "").contains('"'));
     inside.map(|inside| inside.replace("\"\"", "\"").trim().to_owned()).ok_or_else(|| {
-        Error::input("a space precedes a quoted cell that contains a separator").hint("remove the space")
+        Error::input("a space precedes an opening quote").hint("remove the space, or quote the whole cell")
     })
 }
 

@@ -389,7 +389,7 @@ fn errors_in_scenario_files_name_the_file_and_line() {
     }
     assert_snapshot("errors-scenario-files", &snapshot);
 
-    fs::write(dir.path().join("mine.toml"), [0xff, 0xfe]).expect("writable");
+    fs::write(dir.path().join("mine.toml"), b"# Z\xfcrich").expect("writable");
     assert!(rejection(dir.path(), &["run", "mine.toml"]).contains("UTF-8"));
 }
 

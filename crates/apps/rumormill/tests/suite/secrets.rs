@@ -52,7 +52,7 @@ fn a_secret_is_saved_nowhere_and_has_to_be_passed_again() {
         dir,
         &format!(
             "run {SMALL} --set node.encrypt_key={SECRET} --set node.key_count=7 --set node.auth_mode=mutual \
-             --set node.url=https://ada:{SECRET}@host --threshold bandwidth<=1MB/s --out out/a --junit out/a.xml -vv"
+             --set node.url=https://ada:{SECRET}@host --threshold undelivered<=1000 --out out/a --junit out/a.xml -vv"
         ),
     );
     let printed = String::from_utf8_lossy(&first.stdout);

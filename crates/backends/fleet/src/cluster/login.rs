@@ -25,29 +25,33 @@ pub(super) struct LoginFailure<'a> {
     hint: Option<&'static str>,
     /// Whether a server may have counted the login against the account.
     pub(super) is_rejection: bool,
+    /// Whether a jump host or proxy gave up, which other hosts may share.
+    pub(super) is_proxy: bool,
 }
 
 impl<'a> LoginFailure<'a> {
     /// Takes the last lines of ssh's standard error.
     pub(super) fn read(lines: &'a [String]) -> Self {
         let mut lines = lines.iter().rev().map(String::as_str);
+        let is_proxy = lines.clone().next().is_some_and(|last| last.contains(PROXY_CLOSED));
         for line in lines.clone() {
             if let Some(&(_, hint)) = REJECTIONS.iter().find(|(message, _)| line.contains(message)) {
-                return Self { reason: Some(line), hint, is_rejection: true };
+                return Self { reason: Some(line), hint, is_rejection: true, is_proxy };
             }
         }
 
         let last = lines.next();
-        if !last.is_some_and(|line| line.contains(PROXY_CLOSED)) {
+        if !is_proxy {
             return Self { reason: last, ..Self::default() };
         }
         // Our options don't reach the ssh that connects to a jump host, so that one may be silent.
         match lines.find(|line| !line.contains(NO_GREETING) || line.contains("read:")) {
-            Some(reason) => Self { reason: Some(reason), ..Self::default() },
+            Some(reason) => Self { reason: Some(reason), is_proxy, ..Self::default() },
             None => Self {
                 reason: Some("the jump host or proxy closed the connection, and gave no reason"),
                 hint: Some("remove `LogLevel QUIET` from the ssh configuration to see it"),
                 is_rejection: true,
+                is_proxy,
             },
         }
     }

@@ -52,7 +52,7 @@ enum State {
         why: Error,
         at: Instant,
     },
-    /// Not started, because another login was rejected.
+    /// Not started, because a jump host refused another login.
     Skipped,
 }
 
@@ -77,7 +77,7 @@ pub(super) fn start_all(
     loop {
         start_due(&mut hosts, spec, epoch)?;
         if hosts.iter_mut().any(|host| host.poll(wait_policy)) {
-            // The hosts may share an account or a jump host, and further logins would get us locked out.
+            // The other hosts may share the jump host, and further logins would get us locked out.
             let due = hosts.iter_mut().filter(|host| matches!(host.state, State::Due(_)));
             due.for_each(|host| host.state = State::Skipped);
         }
@@ -116,10 +116,8 @@ fn start_due(hosts: &mut [Host], spec: &FleetSpec, epoch: &Arc<OnceLock<Instant>
         host.awaits_login()
             && matches!(host.state, State::Started { at, .. } if at.elapsed() < LOGIN_SLOT_TIMEOUT)
     };
-    // Until a login has worked, a wrong key must not count against a jump host or an account several times.
-    let is_proven = hosts
-        .iter()
-        .any(|host| !host.agent.uses_ssh_login || host.connection().is_some_and(Connection::has_output));
+    // The first login goes alone, so that a jump host sees a wrong key only once.
+    let is_proven = hosts.iter().any(|host| !host.awaits_login());
     let slots = if is_proven { MAX_CONCURRENT_LOGINS } else { 1 };
     let free_slots = slots.saturating_sub(hosts.iter().filter(holds_slot).count());
 
@@ -188,7 +186,7 @@ impl Host {
             && !self.connection().is_some_and(Connection::has_output)
     }
 
-    /// Checks for failure and schedules a retry if one might help. Returns whether its login was just rejected.
+    /// Checks for failure and schedules a retry if one might help. Returns whether a jump host has just refused it.
     fn poll(&mut self, wait_policy: &WaitPolicy) -> bool {
         let State::Started { connection, .. } = &mut self.state else { return false };
         if connection.kill_if_prompting() {
@@ -209,7 +207,7 @@ impl Host {
         } else {
             self.state = State::Due(Instant::now() + Duration::from_secs(1 << (self.tries - 1)));
         }
-        failure.is_rejection
+        failure.is_rejection && failure.is_proxy
     }
 
     fn fail(&mut self, why: Error) {

@@ -5,9 +5,8 @@ use rumormill_results::{Problem, Severity::Warning, problem_if, text::list};
 
 use crate::Variant;
 
-/// A key may differ from the intended one in one of this many letters.
-const LETTERS_PER_TYPO: usize = 4;
-const MAX_TYPOS: usize = 2;
+/// Shorter keys resemble each other by chance.
+const MIN_MISSPELLED_LETTERS: usize = 4;
 
 /// Notes the keys that each library must read.
 pub(super) fn list_undeclared(variants: &mut [Variant]) {
@@ -44,7 +43,10 @@ pub(super) fn check(given: &[String], read: &[String]) -> Result<Option<Problem>
     ))
 }
 
+/// Allows a single typo, because `min_delay` and `max_delay` differ in only two letters. Numbered keys don't count.
 fn resembles(name: &str, meant: &str) -> bool {
-    let typos = strsim::osa_distance(&name.to_lowercase(), &meant.to_lowercase());
-    typos <= MAX_TYPOS.min(meant.len() / LETTERS_PER_TYPO)
+    let [name, meant] = [name, meant].map(str::to_lowercase);
+    name.len() >= MIN_MISSPELLED_LETTERS
+        && !name.contains(char::is_numeric)
+        && strsim::osa_distance(&name, &meant) <= 1
 }

@@ -101,7 +101,10 @@ impl Clock {
 
         let span = self.latest - self.first_offset;
         let is_brief = span.as_secs() == 0 || span < MAX_SERIAL_SPAN && self.has_submilliseconds;
-        if self.numbers == self.rows && SERIAL_DAYS.contains(&self.first_offset.as_secs()) && is_brief {
+        let are_dates = SERIAL_DAYS.contains(&self.first_offset.as_secs()) && is_brief;
+        let are_times_of_day =
+            self.latest.as_secs() == 0 && self.first_offset > span && self.has_submilliseconds;
+        if self.numbers == self.rows && (are_dates || are_times_of_day) {
             return Err(Error::input(
                 "the unit of `time` is unclear: it looks like a spreadsheet's dates, which count days",
             )
@@ -163,15 +166,22 @@ fn timestamp(text: &str) -> Option<Duration> {
         text = format!("{time}{offset}").into();
     }
 
-    let pieces = Pieces::parse(text.as_bytes()).ok()?;
+    let parse = |text: &str| Pieces::parse(text).ok().map(Pieces::into_owned);
+    let pieces = parse(&text).or_else(|| parse(&padded(&text)))?;
     let offset = pieces.to_numeric_offset().unwrap_or(Offset::UTC);
     offset.to_timestamp(pieces.date().to_datetime(pieces.time()?)).ok()?.as_duration().try_into().ok()
 }
 
+/// Adds the zeros that spreadsheets omit from the month, the day and the hour.
+fn padded(text: &str) -> String {
+    let (start, rest) = text.split_at(text.find(':').map_or(0, |colon| colon + 1));
+    let numbers = start.split_inclusive(|letter: char| !letter.is_ascii_digit());
+    numbers.map(|number| format!("{number:0>3}")).chain([rest.to_owned()]).collect()
+}
+
 fn time_of_day(text: &str) -> Option<Duration> {
-    let padding = if text.find(':') == Some(1) { "0" } else { "" };
     // The parser would ignore a date or an offset.
-    let time: Time = format!("{padding}{text}").parse().ok().filter(|_| !text.contains(['-', '+', ' ']))?;
+    let time: Time = padded(text).parse().ok().filter(|_| !text.contains(['-', '+', ' ']))?;
     time.duration_since(Time::midnight()).try_into().ok()
 }
 
@@ -209,6 +219,7 @@ mod tests {
             "2026-03-04 06:30:01.250 -05:30",
             "2026-03-04 12:00:01.25 +0000 UTC",
             "2026/03/04 12:00:01.250",
+            "2026/3/4 9:00:01.250-03:00",
             "1.77262560125e+09",
         ] {
             assert_eq!(last_ms(&["1772625600", time]), Ok(1_250), "{time}");
@@ -226,6 +237,7 @@ mod tests {
         for (times, cause) in [
             (["46085.5", "46085.50023"], "unit of `time`"),
             (["46085.5", "46099.04167"], "unit of `time`"),
+            (["0.5", "0.500231481"], "unit of `time`"),
             (["1.77263E+09", "1.77264E+09"], "precision"),
             (["1772630000", "1772630000"], "precision"),
             (["2026-03-04 12:00", "2026-03-04 12:01"], "seconds"),

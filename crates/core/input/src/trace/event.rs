@@ -66,8 +66,15 @@ impl Event {
 }
 
 fn name(column: &str, text: String) -> Result<String, Error> {
-    if text.is_empty() || text.len() > MAX_KEY_BYTES || text.contains(char::is_control) {
-        return Err(invalid(column, &text, "expected 1 to 256 bytes without control characters"));
+    if text.is_empty()
+        || text.len() > MAX_KEY_BYTES
+        || text.contains(|letter: char| letter.is_control() || letter == '\u{feff}')
+    {
+        return Err(invalid(
+            column,
+            &text,
+            "expected 1 to 256 bytes without control characters or byte order marks",
+        ));
     }
     Ok(text)
 }

@@ -41,6 +41,15 @@ pub(super) struct Row {
 #[derive(Default)]
 pub(super) struct Cell(pub(super) String);
 
+impl Cell {
+    /// Empties a cell that has the placeholder of R or of a database. Only call this where it can't be text.
+    fn clear_null(&mut self) {
+        if matches!(self.0.as_str(), "NA" | "NULL" | "\\N") {
+            self.0.clear();
+        }
+    }
+}
+
 impl<'de> Deserialize<'de> for Cell {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         Ok(Self(match <&RawValue>::deserialize(deserializer)?.get() {
@@ -58,7 +67,8 @@ type OnRow<'a> = &'a mut dyn FnMut(Row, u64) -> Result<(), Error>;
 pub(super) fn read(mut text: impl Read, on_row: OnRow<'_>) -> Result<(), Error> {
     let mut start = Vec::new();
     text.by_ref().take(START_BYTES).read_to_end(&mut start).map_err(unreadable)?;
-    let is_json = matches!(start.trim_ascii_start(), [b'{' | b'[', ..]) && !start.contains(&0);
+    let is_json = start.iter().find(|byte| **byte != b'[' && !byte.is_ascii_whitespace()) == Some(&b'{')
+        && !start.contains(&0);
 
     let text = Cursor::new(start).chain(text);
     if is_json { read_json(BufReader::new(text), on_row) } else { read_table(text, on_row) }
@@ -85,7 +95,7 @@ fn read_json(mut text: impl BufRead, on_row: OnRow<'_>) -> Result<(), Error> {
 }
 
 fn read_table(text: impl Read, on_row: OnRow<'_>) -> Result<(), Error> {
-    let parse_header = |row: &rumormill_text::Row| header(&row.cells).map_err(at_line(row.line));
+    let parse_header = |row: &rumormill_text::Row| header(row).map_err(at_line(row.line));
     let Some((columns, mut table)) = Table::open(text, parse_header)? else { return Ok(()) };
 
     while let Some(rumormill_text::Row { line, cells, .. }) = table.read()? {
@@ -101,7 +111,7 @@ fn unreadable(error: io::Error) -> Error {
 fn json_row(text: &str) -> Result<Row, Error> {
     let hint = "expected one JSON object per line, as `jq -c` prints them";
     if !text.starts_with('{') {
-        return Err(Error::input("not an object").hint(hint));
+        return Err(Error::input(format!("expected an object, but found {:?}", shortened(text))).hint(hint));
     }
 
     serde_json::from_str(text).map_err(|error| {
@@ -117,7 +127,8 @@ fn json_row(text: &str) -> Result<Row, Error> {
 }
 
 /// Returns each column's index in [`COLUMNS`], or `None` if it has no name.
-fn header(names: &[String]) -> Result<Vec<Option<usize>>, Error> {
+fn header(row: &rumormill_text::Row) -> Result<Vec<Option<usize>>, Error> {
+    let names = &row.cells;
     let mut columns = Vec::new();
     for name in names {
         let column = COLUMNS.iter().position(|known| known.eq_ignore_ascii_case(name));
@@ -130,8 +141,12 @@ fn header(names: &[String]) -> Result<Vec<Option<usize>>, Error> {
         columns.push(column);
     }
 
-    if !names.iter().any(|name| name.eq_ignore_ascii_case("node")) {
+    let has = |column| names.iter().any(|name| name.eq_ignore_ascii_case(column));
+    if !has("node") {
         return Err(Error::input("missing column \"node\"").hint("add the node of each event"));
+    }
+    if !has("time") && row.first_column > 1 {
+        return Err(Error::input("missing column \"time\"").hint("if it is the first one, give it that name"));
     }
     Ok(columns)
 }
@@ -157,7 +172,17 @@ fn table_row(
         ordered[column] = Cell(if is_json { compact(&text) } else { text });
     }
 
-    let [mut time, node, event, key, value, mut bytes] = ordered;
+    let [mut time, node, mut event, mut key, mut value, mut bytes] = ordered;
+    [&mut time, &mut event, &mut bytes].into_iter().for_each(Cell::clear_null);
+    let is = |name: &str| event.0.eq_ignore_ascii_case(name);
+    let is_write = is("") || is("write");
+    if !is_write || !bytes.0.is_empty() {
+        value.clear_null();
+    }
+    if !is_write && !is("delete") {
+        key.clear_null();
+    }
+
     for Cell(number) in [&mut time, &mut bytes] {
         if let Cow::Owned(with_point) = table.with_decimal_point(number)? {
             *number = with_point;

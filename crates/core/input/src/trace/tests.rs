@@ -66,6 +66,7 @@ fn format_and_compression_do_not_change_the_writes() {
 fn a_spreadsheets_dialect_does_not_change_the_writes() {
     let expected = writes(&b"time,node,event,key,bytes\n0,a,,k,9\n1.5,b,,k,9\n2,a,delete,k\n"[..]);
     for file in [
+        "[lab] R\n\"\",time,node,event,key,value,bytes\n1,0,a,NA,k,NA,9\n2,1.5,b,NA,k,NA,9\n3,2,a,delete,k,NA,NA\n",
         "Writes;;;;\r;;;;\rTime;Node;Event;Key;Bytes;\r0;a;;k;9,0;\r1,5;b;Write;k;9,0;\r2;a;DELETE;k;;\r;;;;\r",
         "\ttime\tnode\t\tevent\tkey\tbytes\n0\t0\ta \t\t\tk\t9\n1\t1,5\t b\t\t\tk\t9\n2\t2\ta\t\tdelete\tk",
         "{\"Time\": 0, \"Node\": \"a \", \"Key\": \"k\", \"Bytes\": 9}\r\n\

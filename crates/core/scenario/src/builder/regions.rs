@@ -16,12 +16,12 @@ use crate::{settings::syntax::name::is_name, shortened};
 pub(crate) const KEY: &str = "network.matrix";
 
 /// Header words that mark a row or column as holding region sizes, and those that may accompany them.
-const SIZES: [&str; 5] = ["nodes", "share", "shares", "weight", "weights"];
+const SIZES: [&str; 8] = ["count", "nodes", "servers", "size", "share", "shares", "weight", "weights"];
 const SIZE_FILLERS: [&str; 10] =
-    ["count", "in", "no.", "node", "number", "of", "per", "percent", "region", "total"];
+    ["approx", "in", "no", "node", "number", "of", "per", "percent", "relative", "total"];
 
-/// Names of the rows and columns that people add to a spreadsheet.
-const STATISTICS: [&str; 9] = ["all", "average", "avg", "max", "mean", "median", "min", "sum", "total"];
+/// Words of the rows and columns that people add to a spreadsheet.
+const STATISTICS: [&str; 8] = ["average", "avg", "max", "mean", "median", "min", "sum", "total"];
 
 /// The role of a row or column.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -73,12 +73,24 @@ pub(crate) fn read(text: &str) -> Result<Table, Error> {
     while let Some(row) = file.read()? {
         let (first, rest) = row.cells.split_first().expect("a row has a cell");
         let is_region = regions.find(&to_zone_name(first)).is_some();
-        // A row that repeats the region names is the header of a new table, which may have a title.
-        if !is_region && rest.iter().any(|cell| regions.find(&to_zone_name(cell)).is_some()) {
-            parts.push(regions.begin_table(&row)?);
-            continue;
-        } else if !is_region && rest.is_empty() {
-            continue;
+        if !is_region {
+            let starts_with_digit = |cell: &String| cell.starts_with(|letter: char| letter.is_ascii_digit());
+            // A row that repeats the region names is the header of a new table.
+            if rest.iter().any(|cell| regions.find(&to_zone_name(cell)).is_some()) {
+                parts.push(regions.begin_table(&row)?);
+                continue;
+            } else if parts[0].rows.is_empty()
+                && quantity(&row).is_ok()
+                && !rest.iter().any(starts_with_digit)
+            {
+                // What looked like the header was a title such as `Latency (ms), March`.
+                regions = Regions::default();
+                parts = vec![regions.begin_table(&row)?];
+                continue;
+            } else if rest.is_empty() {
+                check_title(&row, &header)?;
+                continue;
+            }
         }
 
         let part = parts.last_mut().expect("there is a header");
@@ -95,6 +107,18 @@ pub(crate) fn read(text: &str) -> Result<Table, Error> {
     parts.iter().try_for_each(|part| part.check_symmetry(&regions.names))?;
     regions.prune_and_check(&parts)?;
     Ok(regions.into_keys())
+}
+
+/// Checks that a row with a single cell is a title or a footnote, rather than values with another separator.
+fn check_title(row: &Row, header: &Row) -> Result<(), Error> {
+    let mut cells = row.cells[0].split([',', ';', '\t', '|']).skip(1);
+    if cells.any(|cell| cell.trim().parse::<f64>().is_ok()) {
+        let error =
+            Error::input(format!("the row has another separator than the header on line {}", header.line))
+                .hint("use one separator throughout, and start titles with `#`");
+        return Err(at((row.line, 1))(error));
+    }
+    Ok(())
 }
 
 /// Parses the top-left cell of a header.
@@ -131,7 +155,7 @@ impl RegionTable {
         cell(line, other).or_else(|| cell(other, line))
     }
 
-    /// Rejects a row without a column and vice versa, which would become another region. A triangle may omit those
+    /// Rejects an empty table, and a row without a column or vice versa, which would become another region. A triangle may omit those
     /// that would be empty.
     fn check_symmetry(&self, names: &[String]) -> Result<(), Error> {
         let [rows, columns] = [
@@ -141,6 +165,10 @@ impl RegionTable {
         let lone_row = rows.into_iter().unique().find(|row| self.column_of(Line::Region(*row)).is_none());
         let lone_column =
             columns.into_iter().unique().find(|column| self.row_of(Line::Region(*column)).is_none());
+        if self.rows.is_empty() {
+            let error = Error::input("the table has no rows").hint("if this is a title, start it with `#`");
+            return Err(at(self.corner)(error));
+        }
         let is_triangle = self.pairs.iter().map(|&(from, to)| (from.min(to), from.max(to))).all_unique();
         let has_diagonal = self.pairs.iter().any(|(from, to)| from == to);
 
@@ -150,14 +178,14 @@ impl RegionTable {
                 self.row_of(Line::Region(row)).map(|line| (line, self.corner.1)),
                 "has a row, but no column",
             ),
-            (_, Some(column)) if !is_triangle => {
+            (_, Some(column)) if !is_triangle || has_diagonal => {
                 let position = self.column_of(Line::Region(column)).map(|column| (self.corner.0, column));
                 (column, position, "has a column, but no row")
             }
             _ => return Ok(()),
         };
         let error = Error::input(format!("`{}` {problem}", names[region]))
-            .hint("spell each region alike in both places, and remove anything that isn't one");
+            .hint("spell each region alike in both places, and remove anything else, except for sizes named `nodes`");
         Err(at(position.unwrap_or(self.corner))(error))
     }
 }
@@ -192,14 +220,16 @@ impl Regions {
         }
 
         let lowercase = name.to_ascii_lowercase();
-        let mut words = lowercase.split(['-', '_']).filter(|word| !SIZE_FILLERS.contains(word)).peekable();
+        let all_words = lowercase.split(['-', '_', '.']).filter(|word| !word.is_empty());
+        let mut words = all_words.clone().filter(|word| !SIZE_FILLERS.contains(word)).peekable();
         if words.peek().is_some() && words.all(|word| SIZES.contains(&word)) {
             return Ok(Line::Sizes);
         }
 
-        if STATISTICS.contains(&lowercase.as_str()) {
+        // pandas calls its totals `All`.
+        if lowercase == "all" || all_words.clone().any(|word| STATISTICS.contains(&word)) {
             return Err(Error::input(format!("`{name}` is a statistic, not a region"))
-                .hint("remove its row or column"));
+                .hint("remove its row and column, or rename the region"));
         }
         if !is_name(&name) {
             return Err(Error::input(format!("invalid region name {:?}", shortened(cell)))
@@ -382,6 +412,7 @@ mod tests {
             "# measured in May\n\nms round trip\ta\tb\tc\na\t-\t40\t60\nb\t40\t-\t81\nc\t60\t81\t-\n",
             "s; a; b; c\r\na; n/a; 0.02; 0.03\r\nb; ; ; 0.0405\r\n",
             "Latency;;;\r;;;\rMS;a;b;c;\rA;;20;30;\rB;20;;40,5;\r# one, two\rC;30;40,5;;\rSource: ping\n",
+            "Latency (ms),March\nms,a,b,c\na,,20,30\nb,,,40.5\n",
             ",ms,a,b,c\n0,a,,20,30\n1,b,,,40.5\n",
             "ms,á,b,ç\na\u{301},,20,30\nb,,,40.5\n",
             "rtt (us),\"a\",b,c\na,,40000 us,60000\nb,,,81000\n",
@@ -454,7 +485,12 @@ mod tests {
             "ms,a,b\na,,1\nb,1\nMittel,1,1\n",
             "ms,a,b,Mittel\na,,1,1\nb,1,,1\n",
             "ms,a,b,c\na,0,1,2\nb,,0,3\nsee,,,0\n",
-            "ms,a,b,Average\na,,1,1\n",
+            "ms,a,b,Grand Total\na,,1,1\n",
+            "ms,a,b,racks\na,0,1,6\nb,,0,3\n",
+            "RTT (ms), March\nms;a;b\na;;1\n",
+            "ms,a,b\na,,1\n% loss;a;b\na;;1\n",
+            "us;a;b\na;;1.250\n",
+            ",a,b\na,0,1\nb,1,0\n",
             "ms,a,b,nodes\na,,1,5\nb,1\n",
             "us\ta\tb\na\t\t1,250\n",
             "km,a,b\na,,1\n% loss,a,b\na,,1\n",
