@@ -58,7 +58,13 @@ class Outcome:
 
 
 def main(names):
-    checks = {"cache-key": cache_key, "comments": comments, "library": library, "recipe": recipe, "inputs": inputs}
+    checks = {
+        "cache-key": cache_key,
+        "comments": comments,
+        "library": library,
+        "recipe": recipe,
+        "inputs": inputs,
+    }
     for name in names or checks:
         with tempfile.TemporaryDirectory() as home:
             checks[name](pathlib.Path(home))
@@ -84,7 +90,9 @@ esac
 """)
     (home / "gh").chmod(0o755)
     (home / "posted").mkdir()
-    usual = dict.fromkeys(["GITHUB_WORKFLOW", "GITHUB_JOB", "MATRIX", "OLD", "NEW", "SCENARIO", "OPTIONS"], "usual")
+    usual = dict.fromkeys(
+        ["GITHUB_WORKFLOW", "GITHUB_JOB", "MATRIX", "OLD", "NEW", "SCENARIO", "OPTIONS"], "usual"
+    )
     jobs = [usual, *({**usual, name: "--set node.token=hunter2"} for name in usual)]
 
     for push in ("first", "second"):

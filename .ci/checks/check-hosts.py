@@ -5,9 +5,10 @@ usage: .ci/checks/check-hosts.py [--program RUMORMILL] [--seconds S] [--nodes N]
 
 The script needs root and iproute2. Depending on the check, it also needs sshd, nftables or Slurm.
 
-Each check gets its own hosts, on a bridge with foreign traffic. The measuring checks run first and sequentially, then the rest run
-concurrently. A check fails if byte counts are wrong, a fault goes undetected, a process doesn't exit, or
-something is left behind. A result that is saturated because the machine was busy still passes.
+Each check gets its own hosts, on a bridge with foreign traffic. The measuring checks run first and
+sequentially, then the rest run concurrently. A check fails if byte counts are wrong, a fault goes undetected,
+a process doesn't exit, or something is left behind. A result that is saturated because the machine was busy
+still passes.
 """
 
 import argparse
@@ -193,7 +194,12 @@ def slurm(args):
     ]
     # As in an interactive shell, the coordinator holds all cores of its node.
     in_step = [*salloc, "--exclusive", "srun", "--nodes=1", "--ntasks=1"]
-    for prefix, cores in [([], all_cores), ([*salloc, "--exclusive"], all_cores), (salloc, 1), (in_step, all_cores)]:
+    for prefix, cores in [
+        ([], all_cores),
+        ([*salloc, "--exclusive"], all_cores),
+        (salloc, 1),
+        (in_step, all_cores),
+    ]:
         variant = Run(args, idle, prefix=prefix).measured()
         given = {agent["environment"]["cores"] for agent in variant["details"]["fleet"]["agents"]}
         expect(given == {cores}, f"{prefix} gave the agents {given} cores instead of {cores}")
@@ -749,7 +755,7 @@ def slow_host(args):
 
 
 def foreign(args):
-    """The kernel drops the foreign frames, and the nodes' ports get stray packets. Neither may count as ours."""
+    """The kernel drops foreign frames, and the nodes' ports get stray packets. Neither is ours."""
     first_port = 40_000
     ports = range(first_port, first_port + NODES_PER_HOST + 3)
     options = ["--rate", "5", "--seconds", "5", "--ports", f"{ports[0]}-{ports[-1]}"]
@@ -793,10 +799,23 @@ def logins(args):
         log = pathlib.Path("sshd.1.log")
         log.write_text("")
 
-        command = [str(args.program), "run", *SMALL, "--hosts", host, "--ssh-config", "config", "--wait", "60s"]
+        command = [
+            str(args.program),
+            "run",
+            *SMALL,
+            "--hosts",
+            host,
+            "--ssh-config",
+            "config",
+            "--wait",
+            "60s",
+        ]
         # `script` provides a terminal. Its input stays open, so that a question remains unanswered.
         with subprocess.Popen(
-            ["script", "-qec", shlex.join(command), "/dev/null"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True
+            ["script", "-qec", shlex.join(command), "/dev/null"],
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            text=True,
         ) as child:
             error = " ".join(child.stdout.read().partition("error:")[2].split())
         expect(child.returncode == 5 and cause in error, f"{lines}: exit code {child.returncode}: {error}")
@@ -806,7 +825,7 @@ def logins(args):
 
 
 def second_interface(args):
-    """Gives the nodes addresses that their packets don't leave from. The kernel must still count their bytes."""
+    """Gives the nodes addresses that their packets don't leave from. Their bytes must still be counted."""
     for host in range(1, HOSTS + 1):
         on_host(host, "ip link add name eth1 type veth peer name unplugged")
         on_host(host, f"ip address add 10.78.0.{host}/24 dev eth1")
@@ -820,7 +839,7 @@ def second_interface(args):
 
 
 def time_step(args):
-    """Steps the wall clock of one agent by an hour, as NTP does. This must not look like a stall or a latency."""
+    """Steps one agent's wall clock by an hour, as NTP does. This must not look like a stall or a latency."""
     offset = pathlib.Path("offset").resolve()
     offset.write_text("+0")
     (library,) = pathlib.Path("/usr/lib").glob("*/faketime/libfaketimeMT.so.1")
@@ -840,7 +859,7 @@ def time_step(args):
 
 
 def memory_pressure(args):
-    """Keeps evicting one agent's executable, as a kernel without free memory does. Only that host may be blamed."""
+    """Keeps evicting one agent's executable, as a kernel without free memory does. Only it may be blamed."""
     # The kernel only evicts pages that no other process maps, and /tmp may not be on a disk.
     with tempfile.TemporaryDirectory(dir="/var/tmp") as directory:
         copy = shutil.copy(args.program, directory)

@@ -49,7 +49,8 @@ class _Settings(dict):
         return super().__iter__()
 
     def get(self, name, default=None):
-        return self[name] if name in self else default
+        self._note(name)
+        return super().get(name, default)
 
     def pop(self, name, *default):
         self._note(name)

@@ -27,7 +27,9 @@ class Node(rumormill.Node):
         # Pickle ignores what follows its data.
         history = bytes(round(100 * self.now) if BUG == "hoards" else 0)
         if self.peers:
-            self.request(self.random.choice(self.peers), pickle.dumps((True, self.state)) + history, "full-state")
+            self.request(
+                self.random.choice(self.peers), pickle.dumps((True, self.state)) + history, "full-state"
+            )
         self.wake_after(float(rumormill.settings.get("interval", 1)))
 
     def receive(self, sender, data):
