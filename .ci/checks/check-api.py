@@ -42,10 +42,11 @@ def main() -> int:
     if not files:
         sys.exit(f"no release in {RELEASES} has an api.txt")
 
+    spelled_out = {expand_self(item) for item in current}
     status = 0
     for file in files:
         released = file.read_text().splitlines()
-        missing = [item for item in released if item not in current]
+        missing = [item for item in released if expand_self(item) not in spelled_out]
         print(f"{file.relative_to(ROOT)}: {len(missing)} of {len(released)} items are gone or have changed")
         for item in missing:
             print(f"  {item}")
@@ -86,6 +87,12 @@ def normalize(line: str) -> str:
     path = OWN_PATH.search(line)
     start = path.end() if path and not line.startswith("impl") else 0
     return line[:start] + MODULES.sub("", line[start:])
+
+
+def expand_self(line: str) -> str:
+    """Replaces `Self` with the name of the method's type, which is how a derived method has it."""
+    method = re.search(r"\bfn [\w:]*::(\w+)::\w+", line)
+    return re.sub(r"\bSelf\b", method[1], line) if method else line
 
 
 if __name__ == "__main__":
