@@ -86,7 +86,9 @@ fn parse(file: impl Read) -> Result<Recording, Error> {
     let mut clock = Clock::default();
     let mut spool = Spool::new()?;
     let mut last_changes = HashMap::<String, MembershipChange>::new();
-    let (mut has_writes, mut last_event_at, mut repeats) = (false, Duration::ZERO, 0);
+    let mut has_writes = false;
+    let mut last_event_at = Duration::ZERO;
+    let mut repeats = 0;
 
     rows::read(decode(decompress(file)?), &mut |row, line| {
         let event = Event::parse(row, line, &mut clock)?;
