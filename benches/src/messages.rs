@@ -44,7 +44,7 @@ pub(crate) fn updates(count: u32, incarnation: u32) -> Body {
 
 /// A delta containing [`writes`].
 pub(crate) fn delta(writers: u32, values: Values) -> Body {
-    Body::Delta { complete: true, entries: writes(writers, values) }
+    Body::Delta { complete: true, entries: writes(writers, values).into() }
 }
 
 /// One write from each of `writers` nodes, excluding node 0.
@@ -84,7 +84,7 @@ pub(crate) fn members(count: u32) -> Body {
         first: 0,
         more: false,
         dense: vec![MemberState::first_of_generation(0); count as usize],
-        updates: Vec::new(),
+        updates: [].into(),
     }
 }
 

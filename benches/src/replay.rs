@@ -15,8 +15,8 @@ const REPORTS_PER_CYCLE: u32 = 10;
 /// Ten minutes of reports would take 18 GB, so they repeat after this time with new write counters.
 const CYCLE: Duration = REPORT_INTERVAL.saturating_mul(REPORTS_PER_CYCLE);
 
-/// Latencies are uniformly distributed up to this limit.
-const MAX_LATENCY: Duration = Duration::from_millis(50);
+/// The end of a cycle has no writes, so that those of a broadcast tree arrive within their cycle.
+const CYCLE_MARGIN: Duration = Replay::TREE_SPREAD;
 
 /// Pre-generated reports in which every write reaches every node.
 pub struct Replay {
@@ -25,6 +25,8 @@ pub struct Replay {
     /// Indexed by node ID.
     writes_per_cycle: Vec<u64>,
     agents: Vec<ReplayedAgent>,
+    /// How many cycles later a write can arrive. Reports are generated for the cycle with this number.
+    lag_cycles: u32,
 }
 
 struct ReplayedWrite {
@@ -40,8 +42,14 @@ struct ReplayedAgent {
 }
 
 impl Replay {
-    /// Generates reports for the scenario's cluster size, write rate and seed.
-    pub fn new(case: Case, agents: usize) -> Self {
+    /// How long `delta-tree` takes to reach all of 10,000 nodes. An agent reports most deliveries of a write at once.
+    pub const TREE_SPREAD: Duration = Duration::from_millis(50);
+    /// The same for most deliveries of `delta`. Each report has only a few of them for each write.
+    pub const ROUNDS_SPREAD: Duration = Duration::from_secs(7);
+
+    /// Generates reports for the scenario's cluster size, write rate and seed. Latencies are uniformly distributed
+    /// up to `spread`.
+    pub fn new(case: Case, agents: usize, spread: Duration) -> Self {
         let nodes = case.cluster.nodes;
         let count = (case.workload.writes_per_second * CYCLE.as_secs_f64()) as u32;
         let mut writes_per_cycle = vec![0; nodes];
@@ -50,14 +58,16 @@ impl Replay {
             let writer = NodeId((mix(mix(case.run.seed) ^ u64::from(number)) % nodes as u64) as u32);
             writes_per_cycle[writer.index()] += 1;
             writes.push(ReplayedWrite {
-                at: Time::ZERO + (CYCLE - MAX_LATENCY) * number / count,
+                at: Time::ZERO + (CYCLE - CYCLE_MARGIN) * number / count,
                 dot: Dot { writer, counter: writes_per_cycle[writer.index()] },
             });
         }
 
         let ranges = (0..agents).map(|agent| nodes * agent / agents..nodes * (agent + 1) / agents);
-        let agents = ranges.map(|nodes| ReplayedAgent::new(nodes, &writes)).collect();
-        Self { case, writes, writes_per_cycle, agents }
+        let lag_cycles = spread.saturating_sub(CYCLE_MARGIN).div_duration_f64(CYCLE).ceil() as u32;
+        let mut replay = Self { case, writes, writes_per_cycle, agents: Vec::new(), lag_cycles };
+        replay.agents = ranges.map(|nodes| replay.agent(nodes, spread)).collect();
+        replay
     }
 
     /// The control traffic that the reports of all agents cause.
@@ -77,8 +87,8 @@ impl Replay {
         let mut queues: Vec<_> =
             self.agents.iter().map(|agent| EventQueue::new(agent.nodes.clone())).collect();
 
-        let cycles = self.case.phases.measure.div_duration_f64(CYCLE) as u32;
-        for cycle in 0..cycles {
+        let cycles = self.cycles();
+        for cycle in 0..cycles + self.lag_cycles {
             for report in 0..REPORTS_PER_CYCLE {
                 self.record_reports(cycle, report, &mut queues, &mut recorder);
             }
@@ -100,7 +110,8 @@ impl Replay {
     ) {
         let shift = self.case.phases.warm_up + CYCLE * cycle;
         let now = Time::ZERO + shift + REPORT_INTERVAL * (report + 1);
-        for write in self.writes.iter().filter(|write| report_index(write.at) == report as usize) {
+        let writes = if cycle < self.cycles() { &self.writes[..] } else { &[] };
+        for write in writes.iter().filter(|write| report_index(write.at) == report as usize) {
             recorder.schedule_write(
                 write.dot.writer,
                 write.at + shift,
@@ -120,38 +131,51 @@ impl Replay {
             batches.extend(queue.drain_batches(now));
         }
 
-        for timed in &mut events {
-            match &mut timed.event {
-                Event::Wrote { request_id, dot } => {
-                    *request_id += u64::from(cycle) * self.writes.len() as u64;
-                    self.renumber(dot, cycle);
-                }
-                Event::Applied(dot) => self.renumber(dot, cycle),
-                _ => {}
+        events.retain_mut(|timed| match &mut timed.event {
+            Event::Wrote { request_id, dot } => {
+                *request_id += u64::from(cycle) * self.writes.len() as u64;
+                self.renumber(dot, cycle)
             }
-        }
-        for batch in &mut batches {
-            self.renumber(&mut batch.dot, cycle);
-        }
+            Event::Applied(dot) => self.renumber(dot, cycle),
+            _ => true,
+        });
+        batches.retain_mut(|batch| self.renumber(&mut batch.dot, cycle));
         recorder.record_events(events, batches);
     }
 
-    fn renumber(&self, dot: &mut Dot, cycle: u32) {
-        dot.counter += u64::from(cycle) * self.writes_per_cycle[dot.writer.index()];
+    /// The number of cycles with writes.
+    fn cycles(&self) -> u32 {
+        self.case.phases.measure.div_duration_f64(CYCLE) as u32
     }
-}
 
-impl ReplayedAgent {
-    fn new(nodes: Range<usize>, writes: &[ReplayedWrite]) -> Self {
+    /// Moves a write of the generated reports to another cycle, and returns whether it exists there.
+    fn renumber(&self, dot: &mut Dot, cycle: u32) -> bool {
+        let per_cycle = self.writes_per_cycle[dot.writer.index()];
+        dot.counter = (dot.counter + u64::from(cycle) * per_cycle)
+            .saturating_sub(u64::from(self.lag_cycles) * per_cycle);
+        (1..=u64::from(self.cycles()) * per_cycle).contains(&dot.counter)
+    }
+
+    fn agent(&self, nodes: Range<usize>, spread: Duration) -> ReplayedAgent {
         let clock_ahead = Duration::from_millis(nodes.start as u64);
         let mut reports = vec![Vec::new(); REPORTS_PER_CYCLE as usize];
-        for (request_id, &ReplayedWrite { at, dot }) in (1..).zip(writes) {
+        for (request_id, write) in (1..).zip(&self.writes) {
+            let writer = write.dot.writer;
             for node in nodes.clone().map(|node| NodeId(node as u32)) {
-                let (at, event) = if node == dot.writer {
-                    (at, Event::Wrote { request_id, dot })
-                } else {
-                    (at + latency(dot.writer, node), Event::Applied(dot))
+                let arrival =
+                    write.at + if node == writer { Duration::ZERO } else { latency(writer, node, spread) };
+
+                // What would arrive in a later cycle stands for the same write of an earlier one.
+                let cycle_ns = CYCLE.as_nanos() as u64;
+                let at = Time(arrival.nanos() % cycle_ns);
+                let cycle = u64::from(self.lag_cycles) - arrival.nanos() / cycle_ns;
+                let dot = Dot {
+                    writer,
+                    counter: write.dot.counter + cycle * self.writes_per_cycle[writer.index()],
                 };
+
+                let event =
+                    if node == writer { Event::Wrote { request_id, dot } } else { Event::Applied(dot) };
                 reports[report_index(at)].push(TimedEvent { at: at + clock_ahead, node, event });
             }
         }
@@ -160,13 +184,13 @@ impl ReplayedAgent {
             events.sort_by_key(|event| event.at);
             encode_report(&events, true).expect("events can be encoded")
         });
-        Self { nodes, clock_ahead, reports: reports.collect() }
+        ReplayedAgent { nodes, clock_ahead, reports: reports.collect() }
     }
 }
 
 /// Constant for each pair of nodes, so that a writer's writes arrive in order.
-fn latency(writer: NodeId, node: NodeId) -> Duration {
-    Duration::from_nanos(mix(mix(writer.0.into()) ^ u64::from(node.0)) % MAX_LATENCY.as_nanos() as u64)
+fn latency(writer: NodeId, node: NodeId, spread: Duration) -> Duration {
+    Duration::from_nanos(mix(mix(writer.0.into()) ^ u64::from(node.0)) % spread.as_nanos() as u64)
 }
 
 fn report_index(at: Time) -> usize {

@@ -61,7 +61,7 @@ impl<'a> UnsharedNode<'a> {
 
 /// Passes writes through the codec, so that the result shares no allocations with them.
 fn decoded_delta(entries: &[Entry]) -> Message {
-    let body = Body::Delta { complete: false, entries: entries.to_vec() };
+    let body = Body::Delta { complete: false, entries: entries.to_vec().into() };
     let mut bytes = Vec::new();
     messages::message(body, Compression::Zstd).encode(&mut bytes);
     Message::decode(&bytes).expect("the node reads its own messages")

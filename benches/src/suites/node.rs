@@ -62,7 +62,7 @@ fn simulated_exchange(strategy: SyncStrategy) -> impl FnMut() {
     for writer in (0..MEMBERS).filter(|writer| writer % 10 > 0) {
         let entries = vec![messages::random_entry(writer, 2)];
         for node in &mut pair {
-            node.receive(neighbor, Body::Delta { complete: false, entries: entries.clone() });
+            node.receive(neighbor, Body::Delta { complete: false, entries: entries.clone().into() });
         }
     }
 
@@ -85,7 +85,7 @@ fn exchange_ten_writes(mut ahead: BenchNode, mut behind: BenchNode) -> impl FnMu
         for entry in &mut entries {
             entry.dot.counter = ahead.version(entry.dot.writer) + 1;
         }
-        ahead.receive(neighbor, Body::Delta { complete: false, entries: entries.clone() });
+        ahead.receive(neighbor, Body::Delta { complete: false, entries: entries.clone().into() });
         ahead.sync_with(&mut behind, neighbor);
         assert_eq!(behind.applied_writes(), ahead.applied_writes(), "all writes arrive");
     }
@@ -104,7 +104,8 @@ fn sync_for_a_second(strategy: SyncStrategy) -> impl FnMut() {
         let mut sent = node.receive(neighbor, Body::SyncRequest);
         for entry in &mut entries {
             entry.dot.counter = node.version(entry.dot.writer) + 1;
-            sent += node.receive(neighbor, Body::Delta { complete: false, entries: vec![entry.clone()] });
+            sent +=
+                node.receive(neighbor, Body::Delta { complete: false, entries: vec![entry.clone()].into() });
             sent += node.run_for(Duration::from_secs(1) / WRITES);
         }
 
@@ -166,7 +167,7 @@ fn merge_delta() -> impl FnMut() {
         }
 
         let applied_before = node.applied_writes();
-        node.receive(neighbor, Body::Delta { complete: true, entries: entries.clone() });
+        node.receive(neighbor, Body::Delta { complete: true, entries: entries.clone().into() });
         node.flush();
         assert_eq!(node.applied_writes() - applied_before, entries.len(), "all writes are new");
     }
@@ -177,7 +178,7 @@ fn create_digest() -> impl FnMut() -> usize {
     move || {
         assert!(node.receive(neighbor, Body::DigestRequest) > 0, "the node sends a digest");
         // An empty delta ends the exchange, so the next one can begin.
-        node.receive(neighbor, Body::Delta { complete: true, entries: Vec::new() })
+        node.receive(neighbor, Body::Delta { complete: true, entries: Vec::new().into() })
     }
 }
 

@@ -93,7 +93,7 @@ fn record_crashes(scenario: &Case) {
 
 fn replay_reports() -> impl FnMut() -> u64 {
     let settings = [&format!("cluster.nodes={NODES}"), "workload.writes_per_second=20", "phases.measure=10s"];
-    let replay = Replay::new(scenario("writes", &settings), AGENTS);
+    let replay = Replay::new(scenario("writes", &settings), AGENTS, Replay::TREE_SPREAD);
     move || replay.run()
 }
 

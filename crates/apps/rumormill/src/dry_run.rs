@@ -82,10 +82,8 @@ impl DryRun<'_> {
 
         let is_real_time = self.variants.iter().any(|variant| variant.case.mode().is_real_time());
         let cores = match largest(&needs, |run| run.cores).map(cores_with_headroom).map(units::count) {
-            Some(cores) if is_real_time => format!("about {cores} {scope}, including headroom"),
-            Some(cores) => {
-                format!("any number, because time is virtual; about {cores} to match real time{library}")
-            }
+            _ if !is_real_time => "any number, because time is virtual".to_owned(),
+            Some(cores) => format!("about {cores} {scope}, including headroom"),
             None => UNKNOWN.to_owned(),
         };
 

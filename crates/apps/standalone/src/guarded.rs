@@ -111,7 +111,7 @@ impl Protocol for GuardedNode {
             for seed in seeds {
                 catch_up.add_seed(seed.id);
                 // Any message opens a connection.
-                self.outputs.push_back(send(seed.id, MessageCategory::Reconnect, Body::Updates(Vec::new())));
+                self.outputs.push_back(send(seed.id, MessageCategory::Reconnect, Body::Updates([].into())));
             }
         }
 
@@ -188,13 +188,15 @@ impl GuardedNode {
                 self.outputs.push_back(send(
                     from,
                     MessageCategory::Updates,
-                    Body::Updates(vec![self.node.member(from)]),
+                    Body::Updates([self.node.member(from)].into()),
                 ));
             }
-            Body::Updates(updates)
-            | Body::Members { updates, .. }
-            | Body::Ping { updates, .. }
-            | Body::Ack { updates, .. } => {
+            Body::Updates(list) | Body::Members { updates: list, .. } => {
+                let mut updates = list.unpacked().into_owned();
+                updates.iter_mut().for_each(|update| self.check_address(update));
+                *list = updates.into();
+            }
+            Body::Ping { updates, .. } | Body::Ack { updates, .. } => {
                 for update in updates {
                     self.check_address(update);
                 }

@@ -158,7 +158,7 @@ mod tests {
             catch_up.handle_message(
                 at(0),
                 NodeId(peer),
-                &Body::Delta { complete: true, entries: Vec::new() },
+                &Body::Delta { complete: true, entries: Vec::new().into() },
             );
         }
     }

@@ -164,7 +164,7 @@ impl Seeds {
                     _ => continue,
                 };
 
-                for update in updates.iter().filter(|update| update.member != seed.id) {
+                for update in updates.unpacked().iter().filter(|update| update.member != seed.id) {
                     knows_cluster = true;
                     if update.member == self.me {
                         last_generation = last_generation.max(Some(update.state.generation()));

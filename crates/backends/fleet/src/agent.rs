@@ -37,7 +37,7 @@ use server::AgentServer;
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Maximum interval between event reports.
-const REPORT_INTERVAL_NS: u64 = 200_000_000;
+pub(crate) const REPORT_INTERVAL_NS: u64 = 200_000_000;
 
 /// Agent configuration.
 #[derive(Clone, Debug)]

@@ -14,7 +14,9 @@ use rumormill_results::{Run, format, units};
 use rumormill_scenario::Case;
 
 use crate::{
-    AgentSpawner, FleetCluster, FleetSpec, Launcher, inputs, join_errors,
+    AgentSpawner, FleetCluster, FleetSpec, Launcher,
+    agent::REPORT_INTERVAL_NS,
+    inputs, join_errors,
     launcher::{AgentCommand, PodGuard},
     message::HostOptions,
     random_number,
@@ -35,8 +37,9 @@ const SECONDS_PER_NODE_SECOND: f64 = 4e-6;
 const SECONDS_PER_WRITE: f64 = 4e-6;
 /// The additional time for each delivery of the write.
 const SECONDS_PER_DELIVERY: f64 = 1e-6;
-/// The same for a batched delivery, scaled by the speedup in `cargo bench --bench coordinator`.
-const SECONDS_PER_BATCHED_DELIVERY: f64 = 9e-8;
+/// The same for a batched delivery, and for each batch. Both are fitted to `cargo bench --bench coordinator`.
+const SECONDS_PER_BATCHED_DELIVERY: f64 = 8e-8;
+const SECONDS_PER_BATCH: f64 = 1.5e-6;
 /// With less headroom than this, the nodes alone saturate the coordinator.
 const MIN_RECORDABLE_WRITES_PER_SECOND: f64 = 0.01;
 
@@ -76,7 +79,7 @@ impl Fleet {
         }
 
         let nodes = units::count(case.cluster.nodes as u64);
-        let recordable = recordable_writes_per_second(case);
+        let recordable = recordable_writes_per_second(case, self.launcher.agents());
         if recordable < MIN_RECORDABLE_WRITES_PER_SECOND {
             return Err(Error::input(format!(
                 "the coordinator can't keep up with {nodes} nodes, even idle ones"
@@ -194,12 +197,24 @@ impl Fleet {
 }
 
 /// The write rate that saturates the coordinator's thread, or 0 if idle nodes already do.
-fn recordable_writes_per_second(case: &Case) -> f64 {
+fn recordable_writes_per_second(case: &Case, agents: usize) -> f64 {
     let nodes = case.cluster.nodes as f64;
     let spare_cores = (usable_cores().min(1.0) - SECONDS_PER_NODE_SECOND * nodes).max(0.0);
-    let delivery_seconds =
-        if DeliveryBatch::is_allowed(case) { SECONDS_PER_BATCHED_DELIVERY } else { SECONDS_PER_DELIVERY };
-    spare_cores / (SECONDS_PER_WRITE + delivery_seconds * nodes)
+
+    // An agent sends one batch for each report that has deliveries of the write.
+    let reports = 1.0 + spread(case).as_nanos() as f64 / REPORT_INTERVAL_NS as f64;
+    let batches = (agents as f64 * reports).min(nodes);
+    let batched_seconds = SECONDS_PER_BATCHED_DELIVERY * nodes + SECONDS_PER_BATCH * batches;
+
+    let unbatched_seconds = if DeliveryBatch::is_allowed(case) { 0.0 } else { SECONDS_PER_DELIVERY * nodes };
+    spare_cores / (SECONDS_PER_WRITE + batched_seconds.max(unbatched_seconds))
+}
+
+/// Roughly the period in which most nodes get a write: half of the steps in which it doubles its holders.
+fn spread(case: &Case) -> Duration {
+    let gossip = &case.subject().gossip;
+    let step = if gossip.fanout.is_some() { gossip.round_interval() } else { case.latency_max() };
+    step.mul_f64((case.cluster.nodes as f64).log2().max(0.0) / 2.0)
 }
 
 impl fmt::Display for Fleet {
@@ -220,7 +235,7 @@ impl Backend for Fleet {
     }
 
     fn recordable_writes_per_second(&self, case: &Case) -> Option<f64> {
-        (!self.is_local()).then(|| recordable_writes_per_second(case))
+        (!self.is_local()).then(|| recordable_writes_per_second(case, self.launcher.agents()))
     }
 
     fn needs(&self, variant: &Variant) -> Result<ResourceNeeds, Error> {

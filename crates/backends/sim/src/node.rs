@@ -10,6 +10,7 @@ use rumormill_protocol::{Event, NodeId, RandomStream, Time, derive_seed};
 
 use crate::{
     blocked::{BlockedQueues, MAX_HELD_PACKETS},
+    burst::pop_or_free,
     cpu::Cpu,
     packet::{Incoming, SentPacket, TrafficVolume},
     simulated::{Outbox, SendBuffers, SimTransport},
@@ -279,8 +280,9 @@ impl<M: SimTransport> SimNode<M> {
         }
     }
 
+    #[inline(always)]
     pub(crate) fn poll_event(&mut self, now: Time) -> Option<Event> {
-        self.collected.pop_front().or_else(|| self.next_event(now))
+        pop_or_free(&mut self.collected).or_else(|| self.next_event(now))
     }
 
     fn next_event(&mut self, now: Time) -> Option<Event> {

@@ -36,6 +36,10 @@ pub(crate) struct Shard<M: SimTransport> {
     pub(crate) outbound: Vec<Vec<QueuedEvent<M::Packet>>>,
     /// Events in order, until they are drained.
     pub(crate) events: Vec<TimedEvent>,
+    /// [`run_until`](Self::run_until) stops early once there are this many events.
+    pub(crate) events_max: usize,
+    /// No later event will have a lower time and node.
+    pub(crate) done_through: (Time, NodeId),
     /// Hash of the sent packets.
     pub(crate) packet_hasher: EventHasher,
     /// Hash of the protocol events.
@@ -59,6 +63,8 @@ impl<M: SimTransport> Shard<M> {
             wheel: Wheel::default(),
             outbound: (0..shards).map(|_| Vec::new()).collect(),
             events: Vec::new(),
+            events_max: usize::MAX,
+            done_through: (Time::ZERO, NodeId(0)),
             packet_hasher: EventHasher::default(),
             event_hasher: EventHasher::default(),
             buffers: SendBuffers::default(),
@@ -72,7 +78,11 @@ impl<M: SimTransport> Shard<M> {
         &self.nodes
     }
 
-    /// Processes all events before `end`.
+    pub(crate) const fn is_full(&self) -> bool {
+        self.events.len() >= self.events_max
+    }
+
+    /// Processes all events before `end`, unless the shard [fills up](Self::is_full) first.
     pub(crate) fn run_until(&mut self, end: Time) {
         while self.has_memory()
             && let Some(entry) = self.next_before(end)
@@ -87,8 +97,13 @@ impl<M: SimTransport> Shard<M> {
             }
             if has_effect {
                 self.flush_node(now, id, index);
+                if self.is_full() {
+                    self.done_through = (now, id);
+                    return;
+                }
             }
         }
+        self.done_through = self.done_through.max((Time(end.nanos() - 1), NodeId(u32::MAX)));
     }
 
     #[inline]

@@ -57,7 +57,7 @@ pub(crate) fn run_serially<M: SimTransport>(
     lookahead: Duration,
 ) {
     hand_over_packets(shards);
-    while now < end {
+    while now < end && !shards.iter().any(Shard::is_full) {
         let next = shards.iter_mut().filter_map(Shard::next_lower_bound).min().unwrap_or(end);
         now = end.min(next.max(now) + lookahead);
         for shard in shards.iter_mut() {
@@ -90,6 +90,8 @@ struct ShardExchange<M: SimTransport> {
     sleep: Mutex<()>,
     wake: Condvar,
     panicked: AtomicBool,
+    /// Set when a shard is full, which stops them all.
+    is_paused: AtomicBool,
 }
 
 /// The time before which all of a shard's packets have been posted. Padded to avoid false sharing,
@@ -107,6 +109,7 @@ impl<M: SimTransport> ShardExchange<M> {
             sleep: Mutex::new(()),
             wake: Condvar::new(),
             panicked: AtomicBool::new(false),
+            is_paused: AtomicBool::new(false),
         }
     }
 
@@ -117,9 +120,13 @@ impl<M: SimTransport> ShardExchange<M> {
         self.report_progress(number, shard, now);
 
         let mut waited = Duration::ZERO;
-        while now < end {
+        'run: while now < end {
             // This can't deadlock, because the slowest shard never has to wait.
             let others = self.wait_for_others(number, &mut waited, |last| last + self.lookahead > now);
+
+            if self.is_paused.load(Ordering::SeqCst) {
+                break;
+            }
 
             // Shards post their packets before they report progress, and we read the progress before the mail. We
             // therefore have everything sent before `others`, and nothing sent later can arrive before `bound`.
@@ -130,9 +137,15 @@ impl<M: SimTransport> ShardExchange<M> {
                 let next = shard.next_lower_bound().unwrap_or(bound).max(now);
                 now = bound.min(next + self.lookahead / STEPS);
                 shard.run_until(now);
+                if shard.is_full() {
+                    self.is_paused.store(true, Ordering::SeqCst);
+                    break 'run;
+                }
                 self.report_progress(number, shard, now);
             }
         }
+        // After a pause this is too late a time, but the others look at `is_paused` before they rely on it.
+        self.report_progress(number, shard, end);
 
         // The mailboxes don't outlive this run, so collect the packets that arrive after `end` too.
         self.wait_for_others(number, &mut waited, |last| last >= end);

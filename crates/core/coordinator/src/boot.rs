@@ -166,14 +166,16 @@ impl<'a> BootProgress<'a> {
         while streak < CONSECUTIVE_CHECKS && cluster.now() < deadline {
             ticker.check_interruption()?;
             let until = cluster.now() + ticker.pause(MIN_POLL_INTERVAL);
-            ticker.advance_cluster(cluster, until)?;
             // No metric uses boot events, but they would pile up unless drained.
-            cluster.drain(&mut |event| {
+            let mut record = |event: TimedEvent| {
                 if matches!(event.event, Event::Alive(_)) {
                     met_at = event.at;
                 }
                 record(event);
-            });
+            };
+            ticker
+                .advance_recording(cluster, until, &mut |events| events.into_iter().for_each(&mut record))?;
+            cluster.drain(&mut record);
 
             let now = cluster.sample_time();
             if now <= sampled_at {

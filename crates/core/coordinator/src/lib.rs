@@ -33,7 +33,7 @@ mod variant;
 mod workload;
 
 pub use boot::warm_boot;
-pub use cluster::{Cluster, Interrupted, TransportSetup, contacts};
+pub use cluster::{Cluster, Interrupted, RecordBurst, TransportSetup, contacts};
 pub use factory::{NodeFactory, describe_size};
 pub use log::{host_name, is_host_name, is_log, log_name, stem};
 pub use machine::{

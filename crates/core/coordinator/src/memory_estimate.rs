@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use rumormill_protocol::{Error, Footprint};
+use rumormill_protocol::{Error, Footprint, NodeSet};
 use rumormill_results::units;
 use rumormill_scenario::{Boot, Case, FaultKind, Mode, PlannedFault};
 
@@ -29,13 +29,31 @@ const JOIN_CONNECTION_SETS: f64 = 2.0;
 const WRITING_BYTES: f64 = 7e3;
 /// The same with faults or churn, after which nodes replace their neighbors and catch up.
 const RECOVERING_BYTES: f64 = 35e3;
+/// What it adds if one of its neighbors fails or joins, mostly for the streams to unreachable peers. With packets,
+/// it also holds this many more sets of connections.
+const DISTURBED_BYTES: f64 = 130e3;
+const DISTURBED_CONNECTION_SETS: f64 = 1.0;
+
+/// Memory of the state and address of a member that our node didn't have in a warm boot.
+const LEARNED_MEMBER_BYTES: f64 = 18.0;
+/// Memory of a restarted member's new address and log at each node, and of what the recorder keeps about that pair.
+const RESTARTED_MEMBER_BYTES: f64 = 25.0;
+/// A crash takes this fraction of a partition's memory for each suspect, because nobody refutes it.
+const CRASH_FRACTION: f64 = 0.6;
+
+/// Unlike the simulator, real nodes can't pause while their events are recorded. Memory of those events and their
+/// packets, for each member that a node sees change in a fault, and for each that it meets in a boot.
+const REAL_CHANGED_MEMBER_BYTES: f64 = 600.0;
+const REAL_BOOT_MEMBER_BYTES: f64 = 46.0;
 
 /// Memory per delivery while its write is spreading, and roughly how long that lasts.
 const DELIVERY_BYTES: f64 = 40.0;
 const DELIVERY_KEPT_SECONDS: f64 = 10.0;
 
-/// Memory per node for each applied write in its log, and the most writes that the log holds.
+/// Memory per node for each applied write in its log, the same once writers have restarted, and the most writes that
+/// the log holds.
 const APPLIED_BYTES: f64 = 10.0;
+const RESTARTED_APPLIED_BYTES: f64 = 14.0;
 const MAX_APPLIED: f64 = 8_192.0;
 
 /// A node's table of writers takes a byte per member, or this many per write while there are few.
@@ -98,14 +116,47 @@ fn memory_bytes_at_size(case: &Case, footprint: &Footprint, processes: usize, no
     let scale = nodes as f64 / case.total_nodes() as f64;
     let per_process = process_bytes(case) + scale * case.state_memory_bytes() + written_bytes(case, nodes);
 
-    let per_node = node_bytes(case, footprint, nodes)
-        + write_tracking_bytes(case, nodes)
+    let turnover = Turnover::of(case);
+    let per_node = node_bytes(case, footprint, &turnover, nodes)
+        + write_tracking_bytes(case, &turnover, nodes)
         + case.changed_keys_per_node() * footprint.changed_key_bytes;
-
-    let faults = case.plan().faults.iter().map(|fault| fault_bytes_per_pair(case, footprint, fault));
-    let per_pair = footprint.member_bytes + faults.fold(0.0, f64::max);
+    let per_pair = footprint.member_bytes + membership_bytes_per_pair(case, footprint, &turnover);
 
     processes as f64 * per_process + nodes as f64 * per_node + (nodes as f64).powi(2) * per_pair
+}
+
+/// The fractions of all nodes that something happens to at any time, since a rolling restart consists of many faults.
+struct Turnover {
+    joining: f64,
+    restarting: f64,
+    /// These stop for good.
+    departing: f64,
+    /// These join, also in the boot, or suffer any fault that disconnects them.
+    disturbed: f64,
+}
+
+impl Turnover {
+    fn of(case: &Case) -> Self {
+        let total = case.total_nodes() as f64;
+        let fraction = |is_included: fn(&PlannedFault) -> bool| {
+            let faults = case.plan().faults.iter().filter(|fault| is_included(fault));
+            faults.flat_map(|fault| fault.nodes.iter().copied()).collect::<NodeSet>().count() as f64 / total
+        };
+
+        let joining = 1.0 - case.cluster.nodes as f64 / total;
+        let disconnected = fraction(|fault| fault.kind.stops_nodes() || cuts_off(fault));
+        Self {
+            joining,
+            restarting: fraction(PlannedFault::restarts),
+            departing: fraction(|fault| fault.kind.stops_nodes() && !fault.restarts()),
+            disturbed: if case.cluster.boot == Boot::Join { 1.0 } else { (joining + disconnected).min(1.0) },
+        }
+    }
+
+    /// The nodes that start with neither members nor data after the boot.
+    fn empty(&self) -> f64 {
+        (self.joining + self.restarting).min(1.0)
+    }
 }
 
 fn process_bytes(case: &Case) -> f64 {
@@ -117,12 +168,18 @@ fn process_bytes(case: &Case) -> f64 {
 }
 
 /// A node with its connections.
-fn node_bytes(case: &Case, footprint: &Footprint, nodes: usize) -> f64 {
+fn node_bytes(case: &Case, footprint: &Footprint, turnover: &Turnover, nodes: usize) -> f64 {
     if case.mode().is_simulated() {
-        let idle =
-            if case.mode() == Mode::Packets { footprint.quic_node_bytes } else { footprint.node_bytes };
+        let disturbed = 1.0 - (1.0 - turnover.disturbed).powf(footprint.connections as f64);
+        let idle = if case.mode() == Mode::Packets {
+            footprint.quic_node_bytes * (1.0 + DISTURBED_CONNECTION_SETS * disturbed)
+        } else {
+            footprint.node_bytes
+        };
         let writing = if case.has_writes() { WRITING_BYTES } else { 0.0 };
-        return idle + if case.is_stable() { writing } else { RECOVERING_BYTES };
+        return idle
+            + disturbed * DISTURBED_BYTES
+            + if case.is_stable() { writing } else { RECOVERING_BYTES };
     }
 
     let warm_nodes = if case.cluster.boot == Boot::Join { 0 } else { case.cluster.nodes };
@@ -135,14 +192,18 @@ fn node_bytes(case: &Case, footprint: &Footprint, nodes: usize) -> f64 {
 }
 
 /// What a node, and the recorder on its behalf, keeps about the writes.
-fn write_tracking_bytes(case: &Case, nodes: usize) -> f64 {
+fn write_tracking_bytes(case: &Case, turnover: &Turnover, nodes: usize) -> f64 {
     let spreading = case.random_write_count().min(case.peak_writes_per_second() * DELIVERY_KEPT_SECONDS);
-    let fetched = if case.cluster.boot == Boot::Join { case.stored_data().keys as f64 } else { 0.0 };
-    let applied = case.random_write_count() + case.fixed_writes().count as f64 + fetched;
+    let applied_bytes = if turnover.restarting > 0.0 { RESTARTED_APPLIED_BYTES } else { APPLIED_BYTES };
+    let bytes_with = |fetched_fraction: f64| {
+        let fetched = fetched_fraction * case.stored_data().keys as f64;
+        let applied = case.random_write_count() + case.fixed_writes().count as f64 + fetched;
+        applied.min(MAX_APPLIED) * applied_bytes + (applied * WRITER_TABLE_BYTES_PER_WRITE).min(nodes as f64)
+    };
 
-    spreading * DELIVERY_BYTES
-        + applied.min(MAX_APPLIED) * APPLIED_BYTES
-        + (applied * WRITER_TABLE_BYTES_PER_WRITE).min(nodes as f64)
+    // An empty node fetches all keys, and the others those of the new nodes.
+    let empty = if case.cluster.boot == Boot::Join { 1.0 } else { turnover.empty() };
+    spreading * DELIVERY_BYTES + empty * bytes_with(1.0) + (1.0 - empty) * bytes_with(turnover.joining)
 }
 
 /// The written values in one process: the latest of each key, and those in flight. They add to the initial state,
@@ -162,20 +223,39 @@ fn written_bytes(case: &Case, nodes: usize) -> f64 {
     (latest * copies + in_flight) * bytes_per_write
 }
 
-/// The memory that a fault takes at its peak, averaged over all ordered pairs of nodes.
-fn fault_bytes_per_pair(case: &Case, footprint: &Footprint, fault: &PlannedFault) -> f64 {
-    let affected = fault.nodes.len() as f64 / case.total_nodes() as f64;
-    let others = 1.0 - affected;
+/// The memory that changes of membership take at their peak, averaged over all ordered pairs of nodes.
+fn membership_bytes_per_pair(case: &Case, footprint: &Footprint, turnover: &Turnover) -> f64 {
+    let is_real = !case.mode().is_simulated();
+    let changed_bytes =
+        footprint.changed_member_bytes + if is_real { REAL_CHANGED_MEMBER_BYTES } else { 0.0 };
+    let boot = if is_real && case.cluster.boot == Boot::Join { REAL_BOOT_MEMBER_BYTES } else { 0.0 };
 
-    if fault.restarts() || fault.kind == FaultKind::JoinStorm {
-        // These nodes learn of all members, and the others learn of them.
-        affected * (1.0 + others) * footprint.changed_member_bytes
-    } else if fault.kind.stops_nodes() {
-        affected * others * Footprint::FAILED_MEMBER_BYTES
-    } else if fault.kind.is_partition() || fault.kind.suspends_nodes() {
-        let suspected = fault.duration.map_or(1.0, |duration| duration.div_duration_f64(TIME_TO_SUSPECT_ALL));
-        2.0 * affected * others * suspected.min(1.0) * footprint.changed_member_bytes
-    } else {
-        0.0
-    }
+    // Empty nodes learn of all members, and the others learn of them.
+    let learning = |empty: f64| empty * (2.0 - empty);
+    let crashed = turnover.departing * (1.0 - turnover.departing) * CRASH_FRACTION;
+
+    // Our node spreads news of members as it arrives, so it only piles up among real nodes.
+    let queues_joins = is_real || case.subject().gossip.sync.is_none();
+    let changing = case.plan().faults.iter().map(|fault| {
+        let affected = fault.nodes.len() as f64 / case.total_nodes() as f64;
+        if cuts_off(fault) {
+            let suspected =
+                fault.duration.map_or(1.0, |duration| duration.div_duration_f64(TIME_TO_SUSPECT_ALL));
+            2.0 * affected * (1.0 - affected) * suspected.min(1.0)
+        } else if queues_joins && (fault.restarts() || fault.kind == FaultKind::JoinStorm) {
+            learning(affected)
+        } else if fault.restarts() {
+            affected * (1.0 - affected) * CRASH_FRACTION
+        } else {
+            0.0
+        }
+    });
+    boot + learning(turnover.empty()) * LEARNED_MEMBER_BYTES
+        + turnover.restarting * RESTARTED_MEMBER_BYTES
+        + changing.fold(crashed, f64::max) * changed_bytes
+}
+
+/// Whether the nodes keep running, but can't reach the others.
+fn cuts_off(fault: &PlannedFault) -> bool {
+    fault.kind.is_partition() || fault.kind.suspends_nodes()
 }

@@ -68,7 +68,7 @@ pub(crate) fn run_idle(
         } else {
             now + CHECK_INTERVAL
         };
-        ticker.advance_cluster(cluster, until)?;
+        ticker.advance_recording(cluster, until, &mut |events| events.into_iter().for_each(&mut *record))?;
         cluster.drain(record);
 
         let now = cluster.sample_time();

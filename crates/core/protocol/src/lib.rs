@@ -14,6 +14,7 @@ mod event;
 mod id;
 mod ip;
 mod link_config;
+mod node_map;
 mod node_set;
 mod output;
 mod parse;
@@ -64,6 +65,7 @@ pub use {
     id::{MAX_ZONES, WIRE_ID_BYTES, mix, rank},
     ip::{IpVersion, UnknownIpVersion},
     link_config::{BACKLOG_BYTES, idle_connections},
+    node_map::{NodeMap, extend_to},
     node_set::NodeSet,
     parse::{
         ParseNumberError, format_count, parse_bytes, parse_bytes_per_second, parse_count, parse_duration,

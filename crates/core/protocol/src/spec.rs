@@ -153,7 +153,7 @@ impl Footprint {
         }
     }
 
-    /// The footprint of rumormill's own node: 22 kB, plus 64 bytes per member if nodes join through seeds.
+    /// The footprint of a typical node: 22 kB, plus 64 bytes per member if nodes join through seeds.
     pub const fn typical(cluster: &ClusterShape) -> Self {
         Self::new(22e3, if cluster.boots_by_joining { Self::DISCOVERED_MEMBER_BYTES } else { 0.0 })
     }

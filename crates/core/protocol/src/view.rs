@@ -4,7 +4,7 @@ use std::{borrow::Cow, sync::Arc, time::Duration};
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Dot, Entry, NodeId, Value, WarmBoot, choices};
+use crate::{Dot, Entry, Key, NodeId, Value, WarmBoot, choices};
 
 choices! {
     /// A node's view of a member.
@@ -63,6 +63,18 @@ pub trait View {
     fn value(&self, writer: NodeId, key: &str) -> Option<Value> {
         let _ = (writer, key);
         None
+    }
+
+    /// The key that a write changed, unless the write is internal or has been superseded. Only a standalone node
+    /// needs this, so it defaults to `None`.
+    fn written_key(&self, write: Dot) -> Option<Key> {
+        let _ = write;
+        None
+    }
+
+    /// All members that this node knows of have a lower ID than this. Defaults to the highest ID.
+    fn id_limit(&self) -> NodeId {
+        NodeId(u32::MAX)
     }
 
     /// The concurrent versions of a shared key, in ascending order. More than one means a conflict. Defaults

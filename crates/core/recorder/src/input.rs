@@ -5,6 +5,7 @@ mod snapshot;
 
 use rumormill_protocol::{Event, NodeId, Observations, Subject, Time};
 use rumormill_results::{FleetResult, MachineUsage, Phase, Problem};
+use rumormill_scenario::Case;
 
 pub use self::{delivery_batch::*, snapshot::*};
 
@@ -37,6 +38,17 @@ pub struct BootResult {
     pub wire_bytes_per_node: f64,
     /// Set if the initial state of a library or program didn't reach all nodes.
     pub preload_problem: Option<Problem>,
+}
+
+impl BootResult {
+    /// The nodes that came up during the boot, or else those that are up in a later snapshot.
+    pub(crate) fn nodes_up_at(&self, case: &Case, snapshot: &CounterSnapshot) -> u64 {
+        let nodes = case.cluster.nodes;
+        let connected =
+            snapshot.nodes.iter().take(nodes).filter(|node| node.pending_connections == 0 && !node.crashed);
+        let members = connected.filter(|node| is_member(case.subject(), node.alive, nodes));
+        self.nodes_up.max(members.count() as u64)
+    }
 }
 
 /// Whether a node has joined the cluster.

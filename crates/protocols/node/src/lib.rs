@@ -46,11 +46,13 @@ pub use node::Node;
 pub use quorum::{Ballot, Candidacy, ElectionBody, ElectionMessage, Promises, Proposal, ProposalBody, Votes};
 pub use replication::{
     RECOVERY_TIMEOUT,
-    store::{StatePage, VersionList, generation_of},
+    store::{EntryList, StatePage, VersionList, generation_of},
 };
 pub use settings::{CompressionMode, Election, LifeguardMode, NodeSettings, PeersMode};
 pub use shared_cache::SharedCache;
-pub use wire::{Body, Branch, Digest, Hello, IdEncoding, Message, Reconcile, StateChecksum, Update, Wave};
+pub use wire::{
+    Body, Branch, Digest, Hello, IdEncoding, Message, Reconcile, StateChecksum, Update, UpdateList, Wave,
+};
 
 /// Returns the protocols this crate implements, which is just [`Node`].
 pub fn all() -> Vec<Arc<dyn AnySpec>> {

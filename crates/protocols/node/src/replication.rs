@@ -19,7 +19,7 @@ pub(crate) mod store;
 mod strategy;
 mod tombstones;
 
-use std::{borrow::Cow, collections::BTreeSet, sync::Arc, time::Duration};
+use std::{borrow::Cow, collections::BTreeSet, iter::once, sync::Arc, time::Duration};
 
 use rumormill_protocol::{Dot, Entry, Event, NodeId, Time, is_multi_writer};
 
@@ -33,7 +33,7 @@ use self::{
     local_writes::LocalWrites,
     missing::MissingWrites,
     outbox::Outbox,
-    store::{KeyIndex, NodeStore, StatePage, WarmBootState, expires},
+    store::{KeyIndex, NodeStore, StatePage, WarmBootState, WriterRun, expires},
     tombstones::Tombstones,
 };
 pub(crate) use self::{
@@ -194,15 +194,28 @@ impl Replica {
 impl Replication {
     /// Applies writes and returns whether any filled a gap.
     ///
-    /// `entries` must continue from our version of each writer, omitting only superseded writes.
-    fn apply(&mut self, cx: &mut Context, from: NodeId, entries: &[Entry]) -> bool {
+    /// The writes must continue from our version of each writer, omitting only superseded writes.
+    fn apply<'a>(
+        &mut self,
+        cx: &mut Context,
+        from: NodeId,
+        runs: impl Iterator<Item = WriterRun<'a>>,
+    ) -> bool {
         self.strategy.before_writes(&self.replica, cx);
-        self.replica.received += entries.len() as u64;
 
         let mut has_filled = false;
-        for writer_entries in entries.chunk_by(|previous, next| previous.dot.writer == next.dot.writer) {
-            self.replica.dequeue(from, &[writer_entries[writer_entries.len() - 1].dot]);
-            let writer_entries = &*reject_expired(cx, from, writer_entries);
+        let mut has_own_writes = false;
+        for run in runs {
+            let Some(last) = run.entries.last() else { continue };
+            self.replica.received += run.entries.len() as u64;
+            has_own_writes |= last.dot.writer == cx.start.me;
+            self.replica.dequeue(from, &[last.dot]);
+
+            let writer_entries = &*reject_expired(cx, from, run.entries);
+            if self.replica.store.adopt(WriterRun { entries: writer_entries, ..run }) {
+                self.record_adopted(cx, from, writer_entries);
+                continue;
+            }
             has_filled |= self.replica.fill_gaps(cx, writer_entries);
 
             let applied = self.replica.store.apply(writer_entries);
@@ -214,7 +227,7 @@ impl Replication {
             }
         }
 
-        if has_filled && entries.iter().any(|entry| entry.dot.writer == cx.start.me) {
+        if has_filled && has_own_writes {
             self.delete_revived_keys(cx);
         }
         self.replica.summarize(cx);
@@ -240,6 +253,18 @@ impl Replication {
         }
     }
 
+    /// Reports and logs the writes of an adopted log, which are all new and have no shared keys.
+    fn record_adopted(&mut self, cx: &mut Context, from: NodeId, log: &[Entry]) {
+        self.replica.missing.record_arrival(cx.now, log[log.len() - 1].dot);
+        let link = cx.links.bit(from);
+        for entry in log {
+            cx.emit(Event::Applied(entry.dot));
+            if self.replica.keeps_log() {
+                self.log_write(cx, entry.dot, link);
+            }
+        }
+    }
+
     /// Merges one page of a peer's full state.
     pub(crate) fn handle_full_state(&mut self, cx: &mut Context, from: NodeId, page: &StatePage) {
         if self.replica.reconciliation != Reconciliation::FullState {
@@ -248,7 +273,7 @@ impl Replication {
 
         if !self.replica.can_skip_shared_logs(page) {
             for writer_entries in page.by_writer() {
-                self.apply(cx, from, writer_entries);
+                self.apply(cx, from, once(writer_entries.into()));
             }
             if self.replica.store.version(cx.start.me) > 0 {
                 self.end_recovery(cx);

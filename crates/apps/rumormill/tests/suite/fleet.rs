@@ -336,8 +336,10 @@ fn a_run_that_the_coordinator_cannot_record_is_refused() {
 
     for (options, reason) in [
         ("--nodes 10k --rate 2k", "the coordinator can record at most"),
-        // The deliveries alone would leave room for 110 writes/s.
-        ("--nodes 100k --rate 90", "the coordinator can record at most"),
+        // The deliveries alone would leave room for 120 writes/s.
+        ("--nodes 100k --rate 90 --sync delta-tree", "the coordinator can record at most"),
+        // The same rate fits with `delta-tree`, whose deliveries arrive in large batches.
+        ("--nodes 10k --rate 400 --sync delta", "the coordinator can record at most"),
         ("--nodes 260k --preset idle", "even idle ones"),
     ] {
         let output = dry_run(options);
@@ -346,7 +348,11 @@ fn a_run_that_the_coordinator_cannot_record_is_refused() {
         assert!(errors.contains(reason), "{options}: {errors}");
     }
 
-    for options in ["--nodes 10k --rate 10", "--nodes 260k --preset idle --force"] {
+    for options in [
+        "--nodes 10k --rate 10",
+        "--nodes 10k --rate 400 --sync delta-tree",
+        "--nodes 260k --preset idle --force",
+    ] {
         assert!(dry_run(options).status.success(), "{options}");
     }
 }

@@ -2,11 +2,12 @@
 
 use std::path::Path;
 
+use rumormill_results::metric;
 use rumormill_scenario::BackendKind;
 
 use crate::{
-    measured::Simulated,
-    support::{command, normalized_stdout, result, summary},
+    measured::{Measured, Simulated},
+    support::{command, measure, normalized_stdout, result, summary},
 };
 
 fn backends(out: &Path) -> Vec<BackendKind> {
@@ -92,4 +93,18 @@ fn a_command_stops_before_memory_runs_out_and_keeps_its_finished_runs() {
 
     let rows = &summary(&dir.path().join("out")).rows;
     assert_eq!([0, 1].map(|row| rows[row].status), [Status::Ok, Status::Invalid]);
+}
+
+/// Each of 400 nodes applies 1,600 writes within a few round trips, so every thread has to pause in that burst.
+#[test]
+#[ignore = "slow: simulates three join storms"]
+fn a_burst_gives_the_same_result_on_any_number_of_threads() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let [one, two, five] = [1, 2, 5].map(|threads| {
+        let line = format!("run --on sim --runs 1 --preset join-storm -n 200 --threads {threads}");
+        let run = measure(dir.path(), &line).remove(0);
+        let figures = [metric::BANDWIDTH, metric::CATCH_UP, metric::CATCH_UP_BYTES, metric::CONVERGENCE];
+        (figures.map(|metric| run.number(metric)), run.event_hash, run.details.faults)
+    });
+    assert_eq!([&two, &five], [&one, &one]);
 }

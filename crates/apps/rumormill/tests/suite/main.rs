@@ -28,6 +28,7 @@ mod full_disk;
 mod gate;
 mod guides;
 mod hints;
+mod hopeless;
 mod hunt;
 mod input;
 mod intent;

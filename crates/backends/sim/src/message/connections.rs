@@ -6,7 +6,7 @@ use rumormill_protocol::{
 };
 
 use super::{connection_state::ConnectionState, cost, node::MessageNode};
-use crate::{connection_id::ConnectionId, packet::FlightSize};
+use crate::{burst::pop_or_free, connection_id::ConnectionId, packet::FlightSize};
 
 /// One in this many messages is encoded to verify its declared size. Large messages are sampled less
 /// often, because compressing them at this rate took a fifth of the time in full-state runs.
@@ -50,7 +50,7 @@ pub(super) struct OutgoingMessage {
 impl MessageNode {
     /// Executes all requests of the protocol.
     pub(super) fn handle_protocol_outputs(&mut self, now: Time) {
-        while let Some(output) = self.requests.pop_front().or_else(|| self.protocol.poll_output()) {
+        while let Some(output) = pop_or_free(&mut self.requests).or_else(|| self.protocol.poll_output()) {
             match output {
                 Output::Pin(peer) => self.links.pin(now, peer),
                 Output::Unpin(peer) => self.links.unpin(now, peer),

@@ -22,6 +22,7 @@ use super::{
     flight::{FlightContent, LostFlight, MessageFlight},
 };
 use crate::{
+    burst::pop_or_free,
     connection_id::ConnectionId,
     elided::{ElidedCounters, ElidedPackets},
     packet::TrafficVolume,
@@ -297,7 +298,7 @@ impl SimTransport for MessageNode {
     }
 
     fn poll_event(&mut self) -> Option<Event> {
-        self.events.pop_front()
+        pop_or_free(&mut self.events)
     }
 
     fn transmit(&mut self, now: Time, outbox: &mut Outbox<'_, Self::Packet>) {

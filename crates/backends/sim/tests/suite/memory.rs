@@ -65,18 +65,38 @@ fn the_estimate_covers_large_states() {
 #[test]
 fn the_estimate_covers_faults_of_many_nodes() {
     for (nodes, fault, measured) in [
-        (1_000, "kind = 'partition', nodes = '50%', for = '30s'", 715.0),
-        (1_500, "kind = 'partition', nodes = '10%', for = '20s'", 347.0),
-        (1_000, "kind = 'pause', nodes = '30%', for = '20s'", 402.0),
-        (1_000, "kind = 'restart', nodes = '30%'", 695.0),
-        (1_500, "kind = 'crash', nodes = '50%'", 226.0),
-        (800, "kind = 'join_storm', nodes = 400", 822.0),
+        (2_000, "kind = 'partition', nodes = '50%', for = '30s'", 720.0),
+        (3_000, "kind = 'partition', nodes = '10%', for = '20s'", 563.0),
+        (2_000, "kind = 'pause', nodes = '30%', for = '20s'", 583.0),
+        (2_000, "kind = 'restart', nodes = '30%'", 356.0),
+        (3_000, "kind = 'crash', nodes = '50%'", 490.0),
+        (2_000, "kind = 'join_storm', nodes = 400", 397.0),
     ] {
         let toml = format!(
             "fidelity = 'message'\ncluster.nodes = {nodes}\nphases.measure = '40s'\nfault = [{{ at = '1s', {fault} }}]"
         );
         let ratio = ratio("writes", &toml, measured);
-        assert!((0.6..1.7).contains(&ratio), "{nodes} nodes, {fault}: {ratio}");
+        assert!((0.85..2.0).contains(&ratio), "{nodes} nodes, {fault}: {ratio}");
+    }
+}
+
+/// Peak memory of `run --on sim --preset NAME`, in MB.
+#[test]
+fn the_estimate_covers_the_presets_with_faults() {
+    for (preset, nodes, fidelity, measured) in [
+        ("partition", 1_300, "quic", 892.0),
+        ("partition", 3_000, "message", 1_187.0),
+        ("join", 3_000, "message", 460.0),
+        ("join-storm", 1_300, "message", 579.0),
+        ("join-storm", 10_000, "message", 9_987.0),
+        ("crash", 10_000, "message", 2_109.0),
+        ("restart", 1_300, "message", 388.0),
+        ("restart", 10_000, "message", 4_965.0),
+        ("rolling-restart", 1_300, "message", 517.0),
+        ("rolling-restart", 10_000, "message", 7_172.0),
+    ] {
+        let ratio = ratio(preset, &format!("fidelity = '{fidelity}'\ncluster.nodes = {nodes}"), measured);
+        assert!((0.85..2.0).contains(&ratio), "{preset}, {nodes} nodes: {ratio}");
     }
 }
 

@@ -22,9 +22,10 @@ const MIN_WINDOW: Duration = Duration::from_secs(1);
 
 impl BootedCluster<'_> {
     /// Runs the crash round for the scenario just [measured](Self::measure) and adds its detection metrics to
-    /// the result. It is skipped if the nodes don't report failures. No measurement may follow it.
+    /// the result. It is skipped if the nodes don't report failures, or never booted. No measurement may follow it.
     pub(crate) fn measure_crashes(&mut self, case: &Case, run: &mut Run) -> Result<(), Error> {
-        if !case.phases.crash_round || self.is_interrupted || !run.reports_failures() {
+        if !case.phases.crash_round || self.is_interrupted || self.has_failed_boot || !run.reports_failures()
+        {
             return Ok(());
         }
 

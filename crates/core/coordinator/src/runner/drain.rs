@@ -11,15 +11,30 @@ use crate::stop::Abort;
 /// How long an interrupted run may keep the user waiting, in wall-clock time.
 const MAX_INTERRUPTED_DRAIN: Duration = Duration::from_secs(20);
 
+/// A cluster is falling apart once this fraction of its views is wrong, and twice as many as when the drain began.
+const COLLAPSED_FRACTION: f64 = 0.1;
+/// How long it then has to recover. Without that limit, its last links would keep the drain going for an hour.
+const COLLAPSE_TIME: Duration = Duration::from_secs(120);
+
 impl Runner<'_, '_> {
-    /// Extends the cool-down until the missing writes have arrived or are evidently stuck.
+    /// Extends the cool-down until the missing writes have arrived or are evidently stuck, or the cluster has
+    /// fallen apart.
     pub(super) fn drain_writes(&mut self) -> Result<(), Abort> {
+        if self.recorder.has_failed_boot(&self.formed.boot) {
+            return Ok(());
+        }
+
         let duration = self.case.phases.cool_down + self.case.drain_duration_max();
         let end = self.measurement_schedule.measured.end + duration;
         self.ticker.extend_phase(duration);
 
-        while self.cluster.now() < end {
+        let collapsed_fraction = COLLAPSED_FRACTION.max(2.0 * self.recorder.false_positive_fraction());
+        let mut intact_at = self.cluster.now();
+        while self.cluster.now() < end.min(intact_at + COLLAPSE_TIME) {
             let now = self.cluster.now();
+            if self.recorder.false_positive_fraction() < collapsed_fraction {
+                intact_at = now;
+            }
             if !self.recorder.has_writes_in_flight(now) {
                 let state = self.read_state()?;
                 if !self.recorder.may_still_converge(now, &state) {

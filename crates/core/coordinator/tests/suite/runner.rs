@@ -223,7 +223,7 @@ fn a_cluster_that_does_not_boot_gives_an_invalid_result() {
     cluster.boots = false;
     let variant = run_with(&scenario("warm", ""), cluster, &mut Seen::default());
     assert_eq!(variant.verdict.status, VerdictStatus::Invalid);
-    assert_eq!(variant.verdict.warnings[0].code, "short-warm-up");
+    assert_eq!(variant.verdict.warnings[0].code, "failed-boot");
     assert!(
         variant.metrics.or_zero(metric::BOOT) < 1.0,
         "the nodes know each other, and only lack a connection"

@@ -18,15 +18,39 @@ impl Recorder<'_> {
 
         // The stable sort preserves each node's event order. Breaking ties by node makes the result
         // independent of the thread count.
-        events.sort_by_key(|event| (event.at, event.node));
-        for event in events {
-            self.record_event(event);
+        let order = |event: &TimedEvent| (event.at, event.node);
+        if !events.is_sorted_by_key(order) {
+            events.sort_by_key(order);
+        }
+        for run in events.chunk_by(continues_log) {
+            let (implied, rest) = run.split_at(self.count_implied_writes(run));
+            self.applied_writes += implied.len() as u64;
+            rest.iter().for_each(|event| self.record_event(*event));
         }
 
         for batch in batches.iter().filter(|batch| !batch.arrivals.is_empty()) {
             self.applied_writes += batch.arrivals.len() as u64;
             self.record_arrivals(batch.dot, &batch.arrivals, batch.has_earlier);
         }
+    }
+
+    /// How many events at the start of a [run](continues_log) say nothing that the next one doesn't. These are
+    /// initial writes, which make up most of the events of a node that joins.
+    #[inline]
+    fn count_implied_writes(&self, run: &[TimedEvent]) -> usize {
+        let [TimedEvent { event: Event::Applied(Dot { writer, .. }), .. }, _, ..] = *run else { return 0 };
+        // Shared keys, a library's keys and those of a writer that goes down are followed one by one.
+        if !DeliveryBatch::is_allowed(self.case)
+            || self.case.subject().is_external()
+            || self.truth.keys.follows_copies_of(writer)
+        {
+            return 0;
+        }
+
+        let last_initial = self.truth.writes.last_initial(writer);
+        let is_initial =
+            |timed: &&TimedEvent| matches!(timed.event, Event::Applied(dot) if dot.counter <= last_initial);
+        run[1..].iter().take_while(is_initial).count()
     }
 
     /// Returns a batcher for the next call to [`record_events`](Self::record_events).
@@ -250,4 +274,13 @@ impl Recorder<'_> {
             self.observe(at, Observation::FalsePositiveEnded(pair));
         }
     }
+}
+
+/// Whether a node has applied two writes of the same writer at once, and in order.
+#[inline]
+fn continues_log(previous: &TimedEvent, next: &TimedEvent) -> bool {
+    let (Event::Applied(earlier), Event::Applied(later)) = (previous.event, next.event) else { return false };
+    earlier.writer == later.writer
+        && earlier.counter < later.counter
+        && (previous.at, previous.node) == (next.at, next.node)
 }

@@ -51,6 +51,11 @@ impl Meter {
         }
     }
 
+    /// The snapshot at the start of the phase.
+    pub(crate) const fn before(&self) -> &CounterSnapshot {
+        &self.before.snapshot
+    }
+
     /// Whether the phase is still in progress.
     pub(crate) const fn is_running(&self) -> bool {
         self.after.is_none()

@@ -1,8 +1,8 @@
 //! Tracks *false alarms*, a term that covers both false suspicions and false positives.
 
-use std::{collections::BTreeMap, ops::Range};
+use std::ops::Range;
 
-use rumormill_protocol::{NodeId, Time};
+use rumormill_protocol::{NodeId, NodeMap, Time};
 
 /// Counts one kind of false alarm.
 ///
@@ -11,7 +11,7 @@ use rumormill_protocol::{NodeId, Time};
 #[derive(Debug, Default)]
 pub(crate) struct FalseAlarms {
     measured: Range<Time>,
-    members: BTreeMap<NodeId, Alarm>,
+    members: NodeMap<Alarm>,
     counted: u64,
     held: u64,
 }
@@ -20,20 +20,22 @@ pub(crate) struct FalseAlarms {
 #[derive(Debug, Default)]
 struct Alarm {
     /// Every observer that has taken part in the current run of overlapping alarms.
-    views: BTreeMap<NodeId, FalseView>,
+    views: NodeMap<FalseView>,
     /// How many observers currently hold the alarm.
     observer_count: u64,
     /// The most times that any one observer has raised the alarm, so that observers repeating it late aren't
-    /// counted again.
-    number: u32,
+    /// counted again. It wraps around, which only matters for an observer that is exactly 65,536 alarms behind.
+    number: u16,
     counts: bool,
 }
 
-#[derive(Debug, Default)]
+/// Packed, because a partition creates one for half of all pairs of nodes.
+#[derive(Clone, Copy, Debug, Default)]
+#[repr(C, packed)]
 struct FalseView {
     is_active: bool,
     /// How often the observer has raised the alarm.
-    times: u32,
+    times: u16,
 }
 
 impl FalseAlarms {
@@ -43,18 +45,18 @@ impl FalseAlarms {
 
     /// Raises an alarm and returns whether it is new for this observer.
     pub(crate) fn raise(&mut self, at: Time, observer: NodeId, member: NodeId) -> bool {
-        let alarm = self.members.entry(member).or_default();
-        let view = alarm.views.entry(observer).or_default();
+        let alarm = self.members.get_or_default(member);
+        let view = alarm.views.get_or_default(observer);
         if view.is_active {
             return false;
         }
 
-        view.is_active = true;
-        view.times += 1;
+        let leads = view.times == alarm.number;
+        *view = FalseView { is_active: true, times: view.times.wrapping_add(1) };
         alarm.observer_count += 1;
         self.held += 1;
 
-        if view.times > alarm.number {
+        if leads {
             alarm.number = view.times;
             alarm.counts = false;
             if self.measured.contains(&at) {
@@ -66,7 +68,7 @@ impl FalseAlarms {
 
     /// Counts the current alarm about `member`, even if it began outside the measured phase.
     pub(crate) fn count(&mut self, member: NodeId) {
-        let Some(alarm) = self.members.get_mut(&member) else { return };
+        let Some(alarm) = self.members.get_mut(member) else { return };
         if alarm.observer_count > 0 && !alarm.counts {
             alarm.counts = true;
             self.counted += 1;
@@ -75,8 +77,8 @@ impl FalseAlarms {
 
     /// Retracts the observer's alarm, if any.
     pub(crate) fn retract(&mut self, observer: NodeId, member: NodeId) {
-        let Some(alarm) = self.members.get_mut(&member) else { return };
-        let Some(view) = alarm.views.get_mut(&observer).filter(|view| view.is_active) else { return };
+        let Some(alarm) = self.members.get_mut(member) else { return };
+        let Some(view) = alarm.views.get_mut(observer).filter(|view| view.is_active) else { return };
         view.is_active = false;
         self.held -= 1;
         alarm.release();
@@ -85,13 +87,13 @@ impl FalseAlarms {
     /// Clears the alarms by and about a node that went down.
     pub(crate) fn record_down(&mut self, node: NodeId) {
         for alarm in self.members.values_mut() {
-            if alarm.views.remove(&node).is_some_and(|view| view.is_active) {
+            if alarm.views.remove(node).is_some_and(|view| view.is_active) {
                 self.held -= 1;
                 alarm.release();
             }
         }
 
-        if let Some(alarm) = self.members.get_mut(&node) {
+        if let Some(alarm) = self.members.get_mut(node) {
             self.held -= alarm.observer_count;
             *alarm = Alarm::default();
         }
@@ -99,14 +101,14 @@ impl FalseAlarms {
 
     /// Whether an observer currently has a false view of this member.
     pub(crate) fn is_active(&self, observer: NodeId, member: NodeId) -> bool {
-        let view = self.members.get(&member).and_then(|alarm| alarm.views.get(&observer));
+        let view = self.members.get(member).and_then(|alarm| alarm.views.get(observer));
         view.is_some_and(|view| view.is_active)
     }
 
     /// Observers that currently have a false alarm about this member.
     pub(crate) fn observers(&self, member: NodeId) -> Vec<NodeId> {
-        let views = self.members.get(&member).into_iter().flat_map(|alarm| &alarm.views);
-        views.filter(|(_, view)| view.is_active).map(|(&observer, _)| observer).collect()
+        let views = self.members.get(member).into_iter().flat_map(|alarm| alarm.views.iter());
+        views.filter(|(_, view)| view.is_active).map(|(observer, _)| observer).collect()
     }
 
     /// The number of (observer, member) pairs with an active alarm.
@@ -120,7 +122,7 @@ impl FalseAlarms {
 
     /// Members with at least one false alarm so far.
     pub(crate) fn members(&self) -> impl Iterator<Item = NodeId> {
-        self.members.keys().copied()
+        self.members.keys()
     }
 }
 

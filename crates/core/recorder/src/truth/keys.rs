@@ -154,11 +154,18 @@ impl ExpectedKeys {
     /// ones.
     #[inline]
     pub(crate) fn record_stored(&mut self, dot: Dot, arrivals: &[(NodeId, Time)], generations: &Generations) {
-        let Some(writer) = self.writers.get(dot.writer.index()) else { return };
-        // A writer that never goes down is itself a survivor, so all its writes must persist.
-        if writer.remaining_stops > 0 || !writer.ended.is_empty() {
+        if self.follows_copies_of(dot.writer) {
             self.record_copies(dot, arrivals, generations);
         }
+    }
+
+    /// Whether it matters which nodes have a writer's writes. One that never goes down is itself a survivor, so all
+    /// its writes must persist.
+    #[inline]
+    pub(crate) fn follows_copies_of(&self, writer: NodeId) -> bool {
+        self.writers
+            .get(writer.index())
+            .is_some_and(|writer| writer.remaining_stops > 0 || !writer.ended.is_empty())
     }
 
     // Keeps the common case in `record_stored` small enough to inline.

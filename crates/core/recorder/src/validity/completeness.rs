@@ -11,7 +11,6 @@ use rumormill_results::{
 };
 
 use super::Facts;
-use crate::is_member;
 
 /// Warn if more than this fraction of writes is rejected.
 const REJECTED_WARNING_FRACTION: f64 = 0.01;
@@ -20,20 +19,21 @@ pub(super) fn interrupted(facts: &Facts<'_>) -> Option<Problem> {
     facts.end.is_interrupted.then(Problem::interrupted)
 }
 
-pub(super) fn incomplete_boot(Facts { run, end, .. }: &Facts<'_>) -> Option<Problem> {
+pub(super) fn incomplete_boot(Facts { run, end, outcome, .. }: &Facts<'_>) -> Option<Problem> {
     let nodes = end.case.cluster.nodes;
-    let initial = end.traffic.before.snapshot.nodes.iter().take(nodes);
-    let connected = initial.filter(|node| node.pending_connections == 0 && !node.crashed);
-    let members = connected.filter(|node| is_member(end.case.subject(), node.alive, nodes));
-    let booted = run.details.booted_nodes.max(members.count() as u64);
+    let booted = outcome.boot.nodes_up_at(end.case, &end.traffic.before.snapshot);
+    let advice = if end.case.mode().is_real_time() {
+        "If they are only slow, increase phases.warm_up."
+    } else {
+        "The network or the settings keep them from connecting."
+    };
 
     let measuring_began = !end.is_interrupted || run.conditions.measured_seconds > 0.0;
     problem_if!(
         measuring_began && booted < nodes as u64,
         Invalid,
-        code::SHORT_WARM_UP,
-        "Only {} of {} nodes had fully joined the cluster when measurement began, so the metrics include \
-         part of the boot. Increase phases.warm_up.",
+        code::FAILED_BOOT,
+        "The boot failed: only {} of {} nodes had fully joined the cluster when measurement began. {advice}",
         count(booted),
         count(nodes as u64)
     )

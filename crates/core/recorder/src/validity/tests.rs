@@ -43,9 +43,8 @@ fn healthy_run() -> (Run, Setup) {
         cpu_quota: None,
     };
 
-    run.details.booted_nodes = 100;
-
     let outcome = RunOutcome {
+        boot: crate::BootResult { nodes_up: 100, ..Default::default() },
         timeline: vec![(Phase::Boot, Time::ZERO), (Phase::Measure, second(10))],
         ..RunOutcome::default()
     };
@@ -426,10 +425,10 @@ fn a_run_with_missing_data_is_invalid() {
     let changes: [fn(&mut Run, &mut Setup); 7] = [
         |_, setup| setup.outcome.ending = Ending::CutOff,
         |run, setup| {
-            (setup.outcome.ending, run.details.booted_nodes, run.conditions.measured_seconds) =
+            (setup.outcome.ending, setup.outcome.boot.nodes_up, run.conditions.measured_seconds) =
                 (Ending::CutOff, 0, 0.0);
         },
-        |run, _| run.details.booted_nodes = 99,
+        |_, setup| setup.outcome.boot.nodes_up = 99,
         |_, setup| setup.first_node().crashed = true,
         |run, _| run.conditions.measured_seconds = 0.0,
         |run, _| run.details.transport.packets_sent = 0,
@@ -442,9 +441,9 @@ fn a_run_with_missing_data_is_invalid() {
         [stopped interrupted]
         The run was interrupted, so the metrics cover only part of it.
           Let it finish if it has to pass a threshold or `diff`.
-        [invalid short-warm-up]
-        Only 99 of 100 nodes had fully joined the cluster when measurement began, so the metrics include part of the boot.
-          Increase phases.warm_up.
+        [invalid failed-boot]
+        The boot failed: only 99 of 100 nodes had fully joined the cluster when measurement began.
+          If they are only slow, increase phases.warm_up.
         [invalid node-exited]
         1 of 100 nodes exited unexpectedly, so the metrics describe a smaller cluster.
           Check the node logs for the cause, then rerun.
@@ -457,7 +456,8 @@ fn a_run_with_missing_data_is_invalid() {
         [invalid rejected-writes]
         None of the 60 writes scheduled during the measured phase was issued.
           Adjust the workload to what the nodes accept.
-    "#]].assert_eq(&described(&changes.map(with)));
+    "#]]
+    .assert_eq(&described(&changes.map(with)));
 
     let idle = with(|run, setup| {
         run.metrics.set(metric::WRITES, 0);

@@ -2,7 +2,8 @@
 
 use super::{Diagnostic, code::*};
 
-/// What a saturated link or CPU leads to. The remedies of these problems don't help until it has room again.
+/// What a saturated link or CPU, or a cluster that never formed, leads to. The remedies of these problems don't help
+/// until that is fixed.
 const CONGESTION: &[&str] = &[
     SPLIT_CLUSTER,
     GOSSIP_BACKLOG,
@@ -17,7 +18,8 @@ const CONGESTION: &[&str] = &[
 ];
 
 /// Each cause with its symptoms. A cause comes before any of its symptoms that is itself a cause.
-const CAUSES: [(&str, &[&str]); 7] = [
+const CAUSES: [(&str, &[&str]); 8] = [
+    (FAILED_BOOT, CONGESTION),
     (LINK_FULL, CONGESTION),
     (CPU_FULL, CONGESTION),
     (CPU_OVERLOAD, &[GOSSIP_BACKLOG, DRIFT]),

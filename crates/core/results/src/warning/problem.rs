@@ -41,6 +41,8 @@ pub mod code {
     pub const NOT_CONVERGED: &str = "not-converged";
     /// The cluster had not settled when the measurement began.
     pub const SHORT_WARM_UP: &str = "short-warm-up";
+    /// The measured phase began before all nodes were up.
+    pub const FAILED_BOOT: &str = "failed-boot";
     /// The cluster had not recovered in time for the crash round.
     pub const NO_CRASH_ROUND: &str = "no-crash-round";
     /// Live nodes can't answer a probe in time.

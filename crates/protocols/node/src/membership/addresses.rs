@@ -2,9 +2,7 @@
 
 use std::{collections::BTreeMap, net::SocketAddr};
 
-use rumormill_protocol::NodeId;
-
-use crate::util::extend_to;
+use rumormill_protocol::{NodeId, extend_to};
 
 /// Addresses of members outside the initial member list. Each takes 6 bytes for IPv4, and 18 for IPv6.
 #[derive(Debug, Default)]

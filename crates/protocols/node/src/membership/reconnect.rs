@@ -1,9 +1,9 @@
 //! Periodic attempts to reach dead members and seed nodes, so that partitions heal.
 
-use std::time::Duration;
+use std::{num::NonZeroU32, time::Duration};
 
 use rand::{RngExt, seq::IndexedRandom};
-use rumormill_protocol::{NodeId, Random, Status, Time};
+use rumormill_protocol::{NodeId, NodeMap, Random, Status, Time};
 
 use super::Members;
 
@@ -16,17 +16,17 @@ const RETRY_FOR: Duration = Duration::from_secs(3_600);
 
 /// Dead members and seed nodes to retry, like Serf's reconnect loop.
 ///
-/// Entries are kept to 8 bytes because an even split of 10,000 nodes leaves every node with 5,000 of them.
+/// Entries are kept to 4 bytes because an even split of 10,000 nodes leaves every node with 5,000 of them.
 #[derive(Debug, Default)]
 pub(crate) struct Reconnect {
-    /// When each member was declared dead, in seconds, sorted by member.
-    since: Vec<(NodeId, u32)>,
+    /// When each member was declared dead, in seconds.
+    since: NodeMap<NonZeroU32>,
     seeds: Vec<NodeId>,
 }
 
 impl Reconnect {
-    pub(crate) const fn new(seeds: Vec<NodeId>) -> Self {
-        Self { since: Vec::new(), seeds }
+    pub(crate) fn new(seeds: Vec<NodeId>) -> Self {
+        Self { since: NodeMap::default(), seeds }
     }
 
     pub(crate) fn add_seed(&mut self, seed: NodeId) {
@@ -36,24 +36,11 @@ impl Reconnect {
     }
 
     pub(in crate::membership) fn add(&mut self, member: NodeId, now: Time) {
-        match self.index(member) {
-            Ok(index) => self.since[index].1 = seconds(now),
-            Err(index) => {
-                if self.since.len() == self.since.capacity() {
-                    self.since.reserve_exact(1 + self.since.len() / 8);
-                }
-                self.since.insert(index, (member, seconds(now)));
-            }
-        }
+        self.since.insert(member, seconds(now));
     }
 
     pub(in crate::membership) fn remove(&mut self, member: NodeId) {
-        if let Ok(index) = self.index(member) {
-            self.since.remove(index);
-        }
-        if self.since.is_empty() {
-            self.since = Vec::new();
-        }
+        self.since.remove(member);
     }
 
     /// Picks a dead member to contact, if any. Assumes that all `members` nodes call this once per `period`.
@@ -69,13 +56,13 @@ impl Reconnect {
         }
 
         // Prune lazily, since scanning the list every period would dominate the node's CPU time.
-        self.since.retain(|(_, since)| is_recent(*since, now));
-        if self.since.is_empty() {
+        self.since.retain(|since| is_recent(*since, now));
+        if self.is_empty() {
             return None;
         }
 
         let index = random.random_range(0..self.since.len());
-        Some(self.since[index].0)
+        self.since.keys().nth(index)
     }
 
     /// Picks a seed node to contact this period, if any.
@@ -108,15 +95,12 @@ impl Reconnect {
 
     /// Samples up to `count` dead members.
     pub(crate) fn sample(&self, count: usize, random: &mut Random) -> Vec<NodeId> {
-        IndexedRandom::sample(self.since.as_slice(), random, count).map(|(member, _)| *member).collect()
+        let dead: Vec<NodeId> = self.since.keys().collect();
+        IndexedRandom::sample(dead.as_slice(), random, count).copied().collect()
     }
 
     fn died_recently(&self, member: NodeId, now: Time) -> bool {
-        self.index(member).is_ok_and(|index| is_recent(self.since[index].1, now))
-    }
-
-    fn index(&self, member: NodeId) -> Result<usize, usize> {
-        self.since.binary_search_by_key(&member, |(dead, _)| *dead)
+        self.since.get(member).is_some_and(|since| is_recent(*since, now))
     }
 }
 
@@ -129,13 +113,13 @@ fn should_attempt(targets: usize, period: Duration, members: usize, random: &mut
     random.random_bool((targets as f64 * fraction).min(1.0))
 }
 
-fn is_recent(death_seconds: u32, now: Time) -> bool {
-    u64::from(seconds(now).saturating_sub(death_seconds)) < RETRY_FOR.as_secs()
+fn is_recent(death_seconds: NonZeroU32, now: Time) -> bool {
+    u64::from(seconds(now).get().saturating_sub(death_seconds.get())) < RETRY_FOR.as_secs()
 }
 
-/// Converts to whole seconds, saturating after 136 years.
-fn seconds(time: Time) -> u32 {
-    u32::try_from(time.nanos() / 1_000_000_000).unwrap_or(u32::MAX)
+/// Converts to whole seconds counting from 1, saturating after 136 years.
+fn seconds(time: Time) -> NonZeroU32 {
+    NonZeroU32::MIN.saturating_add(u32::try_from(time.nanos() / 1_000_000_000).unwrap_or(u32::MAX))
 }
 
 #[cfg(test)]

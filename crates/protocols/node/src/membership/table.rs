@@ -2,10 +2,9 @@
 
 use std::ops::Range;
 
-use rumormill_protocol::NodeId;
+use rumormill_protocol::{NodeId, extend_to};
 
 use super::state::MemberState;
-use crate::util::extend_to;
 
 /// Member states indexed by node ID.
 #[derive(Debug)]

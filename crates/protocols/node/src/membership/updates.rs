@@ -13,7 +13,7 @@ pub(super) use self::{flood::Flood, link_queue::LinkQueue, piggyback::Piggyback}
 use crate::{
     membership::{MemberState, Membership},
     node::{Context, LinkSet, NodeLifecycle, Subsystem},
-    wire::{Body, Update},
+    wire::{Body, Update, UpdateList},
 };
 
 /// Updates per datagram when members are encoded by index, without addresses.
@@ -76,22 +76,28 @@ impl Membership {
 
         let link = cx.links.bit(to);
         let updates_max = updates_per_message(cx, to);
-        let mut has_sent = false;
-        loop {
-            let mut updates = self.link_queue.take_for(link, updates_max);
-            if updates.is_empty() {
-                return has_sent;
-            }
+        let mut unsent = self.link_queue.take_for(link).peekable();
+        let has_updates = unsent.peek().is_some();
+        let mut updates = Vec::with_capacity(if has_updates { FULL_UPDATES_PER_MESSAGE } else { 0 });
+        while unsent.peek().is_some() {
+            updates.clear();
+            updates.extend(unsent.by_ref().take(updates_max).map(|new| cx.update(to, new.member, new.state)));
 
-            add_addresses(cx, to, &mut updates);
-            cx.send(to, Channel::Stream, MessageCategory::Updates, Body::Updates(updates));
-            has_sent = true;
+            // Neighbors often lack the same updates, and unreachable ones always do.
+            let list = UpdateList::packed(&updates);
+            let list = self.sent_lists.iter().find(|sent| **sent == list).cloned().unwrap_or_else(|| {
+                self.sent_lists.push(list.clone());
+                list
+            });
+            cx.send(to, Channel::Stream, MessageCategory::Updates, Body::Updates(list));
         }
+        has_updates
     }
 
     /// Drops the updates that all neighbors have received.
     pub(crate) fn drop_sent_updates(&mut self, cx: &Context) {
         if !self.link_queue.is_empty() {
+            self.sent_lists = Vec::new();
             self.link_queue.drop_sent(cx.neighbors.iter().fold(0, |all, peer| all | cx.links.bit(peer)));
         }
         if self.link_queue.is_empty() {
@@ -126,7 +132,7 @@ impl Membership {
     /// Notifies a member that it is suspected, dialing it if necessary.
     pub(super) fn notify_accused(&self, cx: &mut Context, member: NodeId, state: MemberState) {
         let suspicion = cx.update(member, member, state);
-        cx.send(member, Channel::Stream, MessageCategory::Updates, Body::Updates(vec![suspicion]));
+        cx.send(member, Channel::Stream, MessageCategory::Updates, Body::Updates([suspicion].into()));
     }
 }
 

@@ -83,7 +83,7 @@ impl Node {
         let updates = self.membership.take_piggyback(&mut self.cx, peer);
         // Writes need an open connection, so send an empty message to establish one if necessary.
         if !updates.is_empty() || !self.cx.links.is_up(peer) {
-            self.cx.send(peer, Channel::Datagram, MessageCategory::Updates, Body::Updates(updates));
+            self.cx.send(peer, Channel::Datagram, MessageCategory::Updates, Body::Updates(updates.into()));
         }
         self.replication.piggyback(&mut self.cx, peer);
     }
@@ -101,7 +101,7 @@ impl Node {
         }
 
         for peer in peers {
-            self.cx.send(peer, Channel::Stream, MessageCategory::Leave, Body::Updates(vec![leave_update]));
+            self.cx.send(peer, Channel::Stream, MessageCategory::Leave, Body::Updates([leave_update].into()));
         }
         self.cx.lifecycle = NodeLifecycle::Left;
     }

@@ -6,9 +6,9 @@
 
 use std::{ops::Range, time::Duration};
 
-use rumormill_protocol::{Channel, Dot, Entry, MessageCategory, NodeId, Time};
+use rumormill_protocol::{Channel, Dot, MessageCategory, NodeId, Time};
 
-use super::{HelloOutcome, Replica, applied_log::CAPACITY};
+use super::{HelloOutcome, Replica, applied_log::CAPACITY, store::EntryList};
 use crate::{node::Context, util::LatestCounters, wire::Body};
 
 /// Maximum number of unconnected peers that can have a sync pending.
@@ -136,9 +136,9 @@ impl Replica {
 
     /// Records that `entries` were sent to or received from `peer`. Only periodic strategies need this,
     /// because their cursors fall far behind between exchanges.
-    pub(super) fn record_exchanged(&mut self, cx: &Context, peer: NodeId, entries: &[Entry]) {
+    pub(super) fn record_exchanged(&mut self, cx: &Context, peer: NodeId, entries: &EntryList) {
         if self.is_periodic {
-            self.record_peer_has(cx, peer, entries.iter().map(|entry| entry.dot));
+            self.record_peer_has(cx, peer, entries.runs().filter_map(|run| Some(run.entries.last()?.dot)));
         }
     }
 

@@ -113,7 +113,7 @@ impl Replication {
 
         self.replica.summarize(cx);
         if !new.is_empty() {
-            self.handle_delta(cx, from, false, &new);
+            self.handle_delta(cx, from, false, &new.into());
         }
     }
 }

@@ -10,23 +10,23 @@
 //! the other can't decode the difference, it replies with a longer sketch. Once that would cost more than a list
 //! of all the writes, they exchange such *inventories* instead.
 
-use std::time::Duration;
+mod schedule;
+mod sketch;
 
-use rumormill_protocol::{Channel, Dot, Entry, MessageCategory, NodeId, Time};
+use rumormill_protocol::{Channel, Dot, Entry, MessageCategory, NodeId};
 
+use self::{schedule::Schedule, sketch::sketch};
 use super::{Reconciliation, Replica, batches::approximate_bytes};
 use crate::{
     node::Context,
     riblt::{self, CodedSymbol},
     util::{
+        dot_hash,
         limits::{CHUNK_BYTES, COUNTER_BITS, MAX_DIGEST_ENTRIES},
         write_hash,
     },
     wire::{Body, Reconcile},
 };
-
-/// Minimum interval between comparisons that we initiate, unless the last one filled a gap.
-const COMPARE_INTERVAL: Duration = Duration::from_secs(5);
 
 /// How many times as long the reply to an undecodable sketch is.
 const SKETCH_GROWTH: usize = 4;
@@ -37,7 +37,7 @@ const WRITES_PER_SYMBOL: usize = 2;
 /// When we start the next comparison, and with how long a sketch.
 #[derive(Debug, Default)]
 pub(super) struct GapChecks {
-    next_at: Time,
+    schedule: Schedule,
     /// The number of writes in the last difference that we decoded.
     difference: usize,
 }
@@ -52,24 +52,19 @@ impl Replica {
             // Every exchange fills all gaps.
             Reconciliation::FullState => false,
         };
-        if may_have_gaps && cx.now >= self.gap_checks.next_at {
-            self.gap_checks.next_at = cx.now + COMPARE_INTERVAL;
+        let departures = (cx.members.generations_hash(), cx.members.count());
+        if may_have_gaps && self.gap_checks.schedule.try_start(cx.now, departures, self.store.hash()) {
             self.start_gap_check(cx, peer);
         }
     }
 
     pub(super) fn start_gap_check(&self, cx: &mut Context, to: NodeId) {
         // If we have no writes from ended generations, peers that do will start the comparison.
-        let items: Vec<u64> = self.ended_writes(cx).map(write_hash).collect();
-        if !items.is_empty() {
+        let dots = self.ended_dots(cx);
+        if !dots.is_empty() {
             // Small differences take up to two symbols per write.
             let length = (2 * self.gap_checks.difference + 1).min(Reconcile::MAX_ITEMS);
-            cx.send(
-                to,
-                Channel::Stream,
-                MessageCategory::Digest,
-                Body::GapSketch(riblt::encode(items, length)),
-            );
+            cx.send(to, Channel::Stream, MessageCategory::Digest, Body::GapSketch(sketch(&dots, length)));
         }
     }
 
@@ -80,16 +75,23 @@ impl Replica {
         from: NodeId,
         mut symbols: Vec<CodedSymbol>,
     ) {
-        let items: Vec<u64> = self.ended_writes(cx).map(write_hash).collect();
+        let dots = self.ended_dots(cx);
         let length = symbols.len();
-        let longer = (SKETCH_GROWTH * length).min(items.len() / WRITES_PER_SYMBOL).min(Reconcile::MAX_ITEMS);
-        riblt::toggle(&mut symbols, items.iter().copied());
+        let longer = (SKETCH_GROWTH * length).min(dots.len() / WRITES_PER_SYMBOL).min(Reconcile::MAX_ITEMS);
+        symbols.iter_mut().zip(sketch(&dots, length)).for_each(|(theirs, mine)| *theirs ^= mine);
 
         if let Some(mut difference) = riblt::decode(symbols) {
             self.gap_checks.difference = difference.len();
+            if difference.is_empty() {
+                return;
+            }
+
             difference.sort_unstable();
-            let mine: Vec<u64> =
-                items.into_iter().filter(|item| difference.binary_search(item).is_ok()).collect();
+            let mine: Vec<u64> = dots
+                .into_iter()
+                .map(dot_hash)
+                .filter(|item| difference.binary_search(item).is_ok())
+                .collect();
             difference.retain(|item| !mine.contains(item));
 
             self.handle_gap_request(cx, from, mine);
@@ -97,12 +99,7 @@ impl Replica {
                 cx.send(from, Channel::Stream, MessageCategory::Digest, Body::GapRequest(difference));
             }
         } else if longer > length {
-            cx.send(
-                from,
-                Channel::Stream,
-                MessageCategory::Digest,
-                Body::GapSketch(riblt::encode(items, longer)),
-            );
+            cx.send(from, Channel::Stream, MessageCategory::Digest, Body::GapSketch(sketch(&dots, longer)));
         } else {
             self.send_inventory(cx, from, self.writers_with_ended_generations(cx), false);
         }
@@ -162,7 +159,7 @@ impl Replica {
 
         entries.sort_unstable_by_key(|entry| entry.dot);
         let bytes = entries.iter().map(approximate_bytes).sum();
-        let body = Body::Delta { complete: false, entries };
+        let body = Body::Delta { complete: false, entries: entries.into() };
         self.send_and_charge_window(cx, to, MessageCategory::Delta, body, bytes);
     }
 
@@ -181,7 +178,7 @@ impl Replica {
         let added = self.store.fill_gaps(last.dot.writer, entries);
         for &dot in &added {
             self.report_applied(cx, dot);
-            self.gap_checks.next_at = cx.now;
+            self.gap_checks.schedule.record_gap();
         }
         !added.is_empty()
     }
@@ -220,10 +217,26 @@ impl Replica {
         }
     }
 
+    /// Returns the dots of all writes of ended generations, sorted.
+    fn ended_dots(&self, cx: &Context) -> Vec<Dot> {
+        let mut dots = Vec::new();
+        for writer in self.writers_with_ended_generations(cx) {
+            dots.extend(self.ended_writes_of(cx, writer).map(|entry| entry.dot));
+        }
+        dots
+    }
+
     /// Returns all writes of ended generations, sorted by dot.
     fn ended_writes(&self, cx: &Context) -> impl Iterator<Item = &Entry> {
         let writers = self.writers_with_ended_generations(cx);
-        writers.into_iter().flat_map(|writer| ended_generation_writes(cx, self.store.log(writer)))
+        writers.into_iter().flat_map(|writer| self.ended_writes_of(cx, writer))
+    }
+
+    /// Returns one writer's writes of ended generations, without copying its log.
+    fn ended_writes_of(&self, cx: &Context, writer: NodeId) -> impl Iterator<Item = &Entry> {
+        let end = first_live_counter(cx, writer);
+        let view = self.store.state().view(writer);
+        view.iter().take_while(move |entry| end.is_none_or(|end| entry.dot.counter < end))
     }
 
     /// Returns the writers that may have writes from ended generations, sorted. Includes writers of shared
@@ -241,10 +254,12 @@ impl Replica {
 /// Returns the prefix of one writer's sorted `entries` that belongs to ended generations.
 fn ended_generation_writes<'a>(cx: &Context, entries: &'a [Entry]) -> &'a [Entry] {
     let Some(first) = entries.first() else { return entries };
-    let writer = cx.members.state(first.dot.writer);
-    if !writer.is_member() {
-        return entries;
-    }
-    &entries[..entries
-        .partition_point(|entry| entry.dot.counter >> COUNTER_BITS < u64::from(writer.generation()))]
+    let Some(end) = first_live_counter(cx, first.dot.writer) else { return entries };
+    &entries[..entries.partition_point(|entry| entry.dot.counter < end)]
+}
+
+/// The lowest counter of a writer's current generation, unless that has ended too.
+fn first_live_counter(cx: &Context, writer: NodeId) -> Option<u64> {
+    let state = cx.members.state(writer);
+    state.is_member().then(|| u64::from(state.generation()) << COUNTER_BITS)
 }

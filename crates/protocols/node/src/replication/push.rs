@@ -1,14 +1,19 @@
 //! Applies writes that a peer pushed without being asked.
 
+use std::iter::once;
+
 use rumormill_protocol::{Entry, NodeId};
 
-use super::{PushOutcome, Replication};
+use super::{
+    PushOutcome, Replication,
+    store::{EntryList, WriterRun},
+};
 use crate::node::Context;
 
 impl Replication {
     /// Applies pushed writes up to the first gap in each writer's counters, which a version vector couldn't
     /// represent.
-    pub(crate) fn handle_rumors(&mut self, cx: &mut Context, from: NodeId, entries: &[Entry]) {
+    pub(crate) fn handle_rumors(&mut self, cx: &mut Context, from: NodeId, entries: &EntryList) {
         self.apply_pushed(cx, from, entries, |mut version, writer_entries| {
             let follows = |entry: &&Entry| {
                 let follows = entry.dot.counter <= version.saturating_add(1);
@@ -25,7 +30,7 @@ impl Replication {
         cx: &mut Context,
         from: NodeId,
         after: u64,
-        entries: &[Entry],
+        entries: &EntryList,
     ) {
         self.apply_pushed(
             cx,
@@ -41,12 +46,12 @@ impl Replication {
         &mut self,
         cx: &mut Context,
         from: NodeId,
-        entries: &[Entry],
+        entries: &EntryList,
         usable: impl Fn(u64, &[Entry]) -> usize,
     ) {
         let mut has_gap = false;
         let mut known = 0;
-        for writer_entries in entries.chunk_by(|previous, next| previous.dot.writer == next.dot.writer) {
+        for WriterRun { entries: writer_entries, log } in entries.runs() {
             let version = self.replica.store.version(writer_entries[0].dot.writer);
             known += writer_entries.iter().filter(|entry| entry.dot.counter <= version).count();
 
@@ -54,7 +59,7 @@ impl Replication {
             if let Some(new) = applied.last().filter(|last| last.dot.counter > version) {
                 self.replica.missing.measure_lateness(cx.now, new.dot.writer);
             }
-            self.apply(cx, from, applied);
+            self.apply(cx, from, once(WriterRun { entries: applied, log }));
 
             if let Some(last) =
                 rest.last().filter(|last| last.dot.counter > self.replica.store.version(last.dot.writer))

@@ -3,6 +3,7 @@
 mod boot;
 mod changed_logs;
 mod compaction;
+mod entry_list;
 mod history;
 mod journal;
 mod key_index;
@@ -35,6 +36,7 @@ use crate::{
 pub(crate) use self::{
     boot::WarmBootState,
     compaction::{MAX_LISTED_KEYS, MAX_MARKER_BYTES, Scope, is_compaction},
+    entry_list::WriterRun,
     history::Histories,
     journal::are_equal,
     key_index::{ItemPrefix, KeyIndex},
@@ -44,7 +46,7 @@ pub(crate) use self::{
     version_list::split_versions,
     writer_log::WriterLog,
 };
-pub use self::{state_page::StatePage, version_list::VersionList};
+pub use self::{entry_list::EntryList, state_page::StatePage, version_list::VersionList};
 
 /// Maximum number of keys per writer. Writes to additional keys are ignored.
 pub(crate) const MAX_KEYS: usize = 1 << 16;
@@ -108,6 +110,12 @@ impl NodeStore {
         Some(patch.and_then(|patch| patch::decode(base, &patch.value)).unwrap_or_else(|| base.value.clone()))
     }
 
+    /// Returns the key that a write changed as a reader sees it.
+    pub(crate) fn written_key(&self, write: Dot) -> Option<Key> {
+        let entry = self.state.entry(write).filter(|entry| !is_compaction(entry))?;
+        Some(patch::base_key(&entry.key).map_or_else(|| entry.key.clone(), Key::from))
+    }
+
     /// Applies one writer's writes in counter order, and returns whether each was new.
     pub(crate) fn apply(&mut self, writer_entries: &[Entry]) -> Vec<bool> {
         let Some(writer) = writer_entries.first().map(|entry| entry.dot.writer) else { return Vec::new() };
@@ -129,6 +137,32 @@ impl NodeStore {
             self.replace(writer, log);
         }
         new
+    }
+
+    /// Adopts the sender's log if the run covers all of it, it is plain, and we have nothing from its writer. Returns
+    /// whether it did, in which case all writes are new.
+    #[inline]
+    pub(crate) fn adopt(&mut self, run: WriterRun<'_>) -> bool {
+        let Some(log) = run.whole_log().filter(|log| log.transfer().is_plain) else { return false };
+        let writer = run.entries[0].dot.writer;
+        let is_new = self.version(writer) == 0;
+        if is_new {
+            self.note_unindexed(writer);
+            self.state.replace(writer, Arc::clone(log));
+        }
+        is_new
+    }
+
+    /// Returns the log that holds a writer's writes from `first` on, if a message had better refer to it than copy
+    /// them.
+    #[inline]
+    pub(crate) fn log_to_share(&self, first: Dot) -> Option<&Arc<WriterLog>> {
+        if self.version(first.writer) <= first.counter {
+            return None;
+        }
+        let in_boot =
+            || Some(self.state.boot()?.shared_log(first.writer, |entries| self.intern_log(entries)));
+        self.state.changed_log(first.writer).or_else(in_boot).filter(|log| log.is_contiguous())
     }
 
     /// Applies one write. The first node in the process builds the new log, and the others reuse it.

@@ -1,6 +1,6 @@
 //! Deterministic, non-cryptographic hashes.
 
-use rumormill_protocol::{Entry, mix};
+use rumormill_protocol::{Dot, Entry, mix};
 
 /// A hash of two words.
 pub(crate) const fn mix2(first: u64, second: u64) -> u64 {
@@ -14,7 +14,11 @@ pub(crate) fn mix_bytes(bytes: &[u8]) -> u64 {
 
 /// Identifies a write. Hashing its dot is enough, as that identifies the contents.
 pub(crate) fn write_hash(write: &Entry) -> u64 {
-    mix2(u64::from(write.dot.writer.0) | (1 << 40), write.dot.counter)
+    dot_hash(write.dot)
+}
+
+pub(crate) fn dot_hash(dot: Dot) -> u64 {
+    mix2(u64::from(dot.writer.0) | (1 << 40), dot.counter)
 }
 
 /// Returns the writes' contribution to the state hash.

@@ -252,7 +252,7 @@ mod tests {
             Body::Ack { seq: u16::MAX, updates: Vec::new() },
             Body::Nack { seq: 300 },
             Body::PingRequest { seq: 1, target: NodeId(2), updates: updates.clone() },
-            Body::Updates(updates.clone()),
+            Body::Updates(updates.clone().into()),
             Body::Hello(Hello {
                 is_reply: false,
                 joining: true,
@@ -271,7 +271,12 @@ mod tests {
                 generation: 9,
                 decisions_hash: 300,
             }),
-            Body::Members { first: 5, more: true, dense: vec![MemberState::alive(1); 200], updates },
+            Body::Members {
+                first: 5,
+                more: true,
+                dense: vec![MemberState::alive(1); 200],
+                updates: updates.into(),
+            },
             Body::DigestRequest,
             Body::Digest(Digest {
                 first: 2,
@@ -280,9 +285,9 @@ mod tests {
             }),
             Body::Delta {
                 complete: true,
-                entries: vec![entry(1, 1, b"one"), entry(1, 2, b"two"), entry(2, 1, &[7; 500])],
+                entries: vec![entry(1, 1, b"one"), entry(1, 2, b"two"), entry(2, 1, &[7; 500])].into(),
             },
-            Body::Rumors(vec![entry(1, 9, b"one"), entry(7, 2, b"two")]),
+            Body::Rumors(vec![entry(1, 9, b"one"), entry(7, 2, b"two")].into()),
             Body::IHave(
                 [(1, 9), (1, u64::MAX), (700, 1)]
                     .map(|(writer, counter)| Dot { writer: NodeId(writer), counter })
@@ -305,27 +310,33 @@ mod tests {
                 dots: vec![entry(1, 0, b"").dot, entry(700, 1 << 40, b"").dot],
             },
             Body::Versions(Digest { first: 0, end: 9, versions: vec![(NodeId(2), 8)].into() }),
-            Body::SparseWrites { after: 1 << 40, entries: vec![entry(1, 9, b"one"), entry(1, 12, b"two")] },
+            Body::SparseWrites {
+                after: 1 << 40,
+                entries: vec![entry(1, 9, b"one"), entry(1, 12, b"two")].into(),
+            },
             Body::FlowAckRequest,
             Body::SyncRequest,
             Body::ChangedVersions(
                 [0, 1, 2, 9, 98, 99, 100].map(|writer| entry(writer, 300, b"").dot).to_vec(),
             ),
             Body::FlowAck { arrived_at_us: u32::MAX },
-            Body::Rumors(vec![
-                Entry { metadata: WriteMetadata::new(true, Vec::new()), ..entry(1, 10, b"") },
-                Entry {
-                    metadata: WriteMetadata::new(
-                        true,
-                        vec![entry(70_000, 4, b"").dot, entry(5, 1 << 40, b"").dot],
-                    ),
-                    ..entry(1, 11, b"")
-                },
-                Entry {
-                    metadata: WriteMetadata::new(false, vec![entry(5, 3, b"").dot]),
-                    ..entry(6, 1, b"six")
-                },
-            ]),
+            Body::Rumors(
+                vec![
+                    Entry { metadata: WriteMetadata::new(true, Vec::new()), ..entry(1, 10, b"") },
+                    Entry {
+                        metadata: WriteMetadata::new(
+                            true,
+                            vec![entry(70_000, 4, b"").dot, entry(5, 1 << 40, b"").dot],
+                        ),
+                        ..entry(1, 11, b"")
+                    },
+                    Entry {
+                        metadata: WriteMetadata::new(false, vec![entry(5, 3, b"").dot]),
+                        ..entry(6, 1, b"six")
+                    },
+                ]
+                .into(),
+            ),
             Body::FullState(
                 (0..40).map(|writer| entry(writer, 8, &[writer as u8; 100])).collect::<Vec<_>>().into(),
             ),
@@ -357,7 +368,7 @@ mod tests {
     #[test]
     fn context_and_tombstone_flags_add_no_bytes_to_plain_writes() {
         let bytes = |entry: Entry| {
-            let body = Body::Delta { complete: false, entries: vec![entry] };
+            let body = Body::Delta { complete: false, entries: vec![entry].into() };
             encoded(&Message { id_encoding: IdEncoding::Indexed(100), compression: Compression::None, body })
                 .len()
         };
@@ -381,8 +392,12 @@ mod tests {
     fn full_member_id_adds_sixteen_bytes() {
         let named = |id_encoding| {
             let updates = vec![Update::new(NodeId(3), MemberState::alive(1))];
-            encoded(&Message { id_encoding, compression: Compression::None, body: Body::Updates(updates) })
-                .len()
+            encoded(&Message {
+                id_encoding,
+                compression: Compression::None,
+                body: Body::Updates(updates.into()),
+            })
+            .len()
         };
         assert_eq!(named(IdEncoding::FullId) - named(IdEncoding::Indexed(10)), 16);
     }

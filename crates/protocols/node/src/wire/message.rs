@@ -2,14 +2,14 @@
 
 use std::net::SocketAddr;
 
-use rumormill_protocol::{Dot, Entry, NodeId};
+use rumormill_protocol::{Dot, NodeId};
 
-use super::{id_encoding::IdEncoding, reconcile::Reconcile};
+use super::{id_encoding::IdEncoding, reconcile::Reconcile, update_list::UpdateList};
 use crate::{
     config::Compression,
     membership::MemberState,
     quorum::{ElectionMessage, Proposal},
-    replication::store::{StatePage, VersionList},
+    replication::store::{EntryList, StatePage, VersionList},
     riblt::CodedSymbol,
     util::limits::MAX_MEMBERS,
 };
@@ -63,7 +63,7 @@ pub enum Body {
         seq: u16,
     },
     /// Standalone membership updates.
-    Updates(Vec<Update>),
+    Updates(UpdateList),
     /// Starts a comparison of both nodes' hashes, or replies to one.
     Hello(Hello),
     /// A chunk of the sender's member table, for a peer whose table differs.
@@ -75,7 +75,7 @@ pub enum Body {
         /// States of consecutive members of the shared initial member list.
         dense: Vec<MemberState>,
         /// Members that are outside the shared initial member list, have changed address or have left.
-        updates: Vec<Update>,
+        updates: UpdateList,
     },
     /// Offers or accepts encoding all known members by index. See [`IdEncoding::Indexed`].
     MemberIndex {
@@ -101,16 +101,16 @@ pub enum Body {
         /// Whether the receiver has now caught up with the sender.
         complete: bool,
         /// The writes, in counter order for each writer.
-        entries: Vec<Entry>,
+        entries: EntryList,
     },
     /// Unsolicited writes, in counter order for each writer. The receiver may be missing earlier ones.
-    Rumors(Vec<Entry>),
+    Rumors(EntryList),
     /// Unsolicited writes by one writer, skipping counters that have been superseded.
     SparseWrites {
         /// Counter of the preceding write in the sender's log, which the receiver must already have.
         after: u64,
         /// The writes, in counter order.
-        entries: Vec<Entry>,
+        entries: EntryList,
     },
     /// Requests a flow control acknowledgment.
     FlowAckRequest,

@@ -18,7 +18,7 @@ pub(crate) fn decode(bytes: &[u8]) {
         return;
     };
     if let Body::Delta { entries, .. } = &message.body
-        && let [base, next, ..] = &entries[..]
+        && let [base, next, ..] = Vec::from_iter(entries.iter())[..]
     {
         check_patches(base, &next.value);
     }

@@ -193,8 +193,8 @@ fn item_count(body: &Body) -> usize {
         Body::Ping { updates, .. } | Body::Ack { updates, .. } | Body::PingRequest { updates, .. } => {
             updates.len()
         }
-        Body::Updates(updates) => updates.len(),
-        Body::Members { dense, updates, .. } => dense.len() + updates.len(),
+        Body::Updates(updates) => updates.unpacked().len(),
+        Body::Members { dense, updates, .. } => dense.len() + updates.unpacked().len(),
         Body::Digest(digest) | Body::Versions(digest) => digest.versions.pairs().len(),
         Body::Delta { entries, .. } | Body::Rumors(entries) | Body::SparseWrites { entries, .. } => {
             entries.len()

@@ -62,7 +62,7 @@ impl Script {
     }
 
     fn report(&mut self, second: u64, member: NodeId, status: Status) {
-        self.receive(second, REPORTER, Body::Updates(vec![update(member, status)]));
+        self.receive(second, REPORTER, Body::Updates([update(member, status)].into()));
     }
 
     fn run_until(&mut self, second: u64) -> Vec<(NodeId, Body)> {
@@ -83,7 +83,7 @@ fn update(member: NodeId, status: Status) -> Update {
 fn status_after_death(from: NodeId, updates: Vec<Update>) -> Status {
     let mut script = Script::new(1_000);
     script.report(4, SUSPECT, Status::Suspect);
-    script.receive(8, from, Body::Updates(updates));
+    script.receive(8, from, Body::Updates(updates.into()));
     script.report(9, SUSPECT, Status::Dead);
     script.node.view().status(SUSPECT)
 }
@@ -119,7 +119,7 @@ fn dead_updates_are_downgraded_after_two_refutations() {
     }
 
     let refutations = returning.map(|member| Update::new(member, MemberState::alive(2)));
-    script.receive(6, REPORTER, Body::Updates(refutations.to_vec()));
+    script.receive(6, REPORTER, Body::Updates(refutations.to_vec().into()));
     script.report(7, SUSPECT, Status::Suspect);
     script.report(11, SUSPECT, Status::Dead);
     assert_eq!(script.node.view().status(SUSPECT), Status::Suspect);
@@ -134,7 +134,7 @@ fn silent_peers_get_the_last_ping_for_a_suspect_without_a_connection() {
         update(SUSPECT, Status::Suspect),
         update(distant, Status::Dead),
     ];
-    script.receive(1, NodeId(3), Body::Updates(updates));
+    script.receive(1, NodeId(3), Body::Updates(updates.into()));
 
     // A `Dead` update that was downgraded to a suspicion times out after 4 · log10(1,000) = 12 s.
     for (second, expected_pings) in [(12, 0), (14, 1)] {
@@ -153,7 +153,7 @@ fn a_neighbor_that_returns_over_its_old_connection_gets_the_member_table() {
     script.run_until(9);
     assert_eq!(script.node.view().status(SUSPECT), Status::Dead);
 
-    script.receive(9, SUSPECT, Body::Updates(vec![Update::new(SUSPECT, MemberState::alive(2))]));
+    script.receive(9, SUSPECT, Body::Updates([Update::new(SUSPECT, MemberState::alive(2))].into()));
     let sent = script.run_until(15);
     assert!(sent.iter().any(|(to, body)| *to == SUSPECT && matches!(body, Body::Members { .. })), "{sent:?}");
 }
@@ -167,7 +167,7 @@ fn flooded_neighbors(updates: Vec<Update>) -> usize {
     }
 
     // The source isn't a neighbor.
-    let sent = script.receive(11, NodeId(3), Body::Updates(updates));
+    let sent = script.receive(11, NodeId(3), Body::Updates(updates.into()));
     let receivers = sent.iter().filter(|(_, body)| matches!(body, Body::Updates(_))).map(|(to, _)| *to);
     receivers.collect::<BTreeSet<_>>().len()
 }

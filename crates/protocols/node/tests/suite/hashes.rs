@@ -12,7 +12,7 @@ fn diverged(sync: &str, keys: u64) -> World {
     let mut world = World::warm(2, &with_sync(sync));
     world.run(Duration::from_secs(3));
     let entries: Vec<_> = (0..keys).map(|key| entry(2 + key as u32 % 500, 1 + key / 500)).collect();
-    let body = Body::Delta { complete: false, entries };
+    let body = Body::Delta { complete: false, entries: entries.into() };
     world.nodes[0].as_mut().expect("running").handle_message(world.now, NodeId(1), message(body));
     world.drain(NodeId(0));
     world

@@ -126,7 +126,7 @@ fn a_suspect_learns_of_the_suspicion_with_the_next_ack() {
         (Peers::Sticky, without, true),
     ] {
         let mut node = node_of(Config { lifeguard, ..with_peers(peers) });
-        receive(&mut node, ms(10), 2, Body::Updates(vec![record(Some(NodeId(2)))]));
+        receive(&mut node, ms(10), 2, Body::Updates([record(Some(NodeId(2)))].into()));
         let mut probe = |seq| {
             let ping = Body::Ping { seq, is_retry: false, checksum: CHECKSUM, updates: Vec::new() };
             receive(&mut node, ms(20), 1, ping)
@@ -184,14 +184,14 @@ fn all_nodes_learn_of_a_suspicion_if_the_suspect_has_no_connection() {
     for (link, is_expected) in [(None, false), (Some(ConnectionEvent::Down), true)] {
         let mut node = node(Lifeguard::ALL);
         (2..8).for_each(|peer| node.handle_connection_event(Time::ZERO, NodeId(peer), ConnectionEvent::Up));
-        receive(&mut node, ms(10), 2, Body::Updates(vec![record(Some(NodeId(2)))]));
+        receive(&mut node, ms(10), 2, Body::Updates([record(Some(NodeId(2)))].into()));
         link.into_iter().for_each(|link| node.handle_connection_event(ms(20), NodeId(1), link));
         let emitted = run_until(&mut node, ms(900));
 
         let has_suspicion = |(_, output): &(Time, Output<Message>)| {
             matches!(output, Output::Send { to, message: Message { body: Body::Updates(updates), .. }, .. }
                 if *to != NodeId(1)
-                    && updates.iter().any(|update| Update { address: None, ..*update } == record(None)))
+                    && updates.unpacked().iter().any(|update| Update { address: None, ..*update } == record(None)))
         };
         assert_eq!(emitted.iter().any(has_suspicion), is_expected, "{link:?}");
     }
@@ -205,7 +205,7 @@ fn a_suspicion_lasts_until_enough_others_confirm_it() {
         for &accuser in accusers {
             let accuser = Some(NodeId(accuser));
             let record = Update { accuser, ..Update::new(NodeId(1), suspected) };
-            receive(&mut node, ms(0), 2, Body::Updates(vec![record]));
+            receive(&mut node, ms(0), 2, Body::Updates([record].into()));
         }
 
         // The node's own probes go unanswered too, so it eventually adds its own confirmation.
@@ -288,10 +288,10 @@ fn suspicion_includes_accuser_without_lifeguard() {
         (2..8).for_each(|peer| node.handle_connection_event(Time::ZERO, NodeId(peer), ConnectionEvent::Up));
 
         let updates = run_until(&mut node, ms(5_000)).into_iter().flat_map(|(_, output)| match output {
-            Output::Send {
-                message: Message { body: Body::Updates(updates) | Body::Ping { updates, .. }, .. },
-                ..
-            } => updates,
+            Output::Send { message: Message { body: Body::Updates(updates), .. }, .. } => {
+                updates.unpacked().into_owned()
+            }
+            Output::Send { message: Message { body: Body::Ping { updates, .. }, .. }, .. } => updates,
             _ => Vec::new(),
         });
 
@@ -341,7 +341,7 @@ fn updates_are_batched_into_few_floods() {
             let Output::Send { message: Message { body: Body::Updates(updates), .. }, .. } = output else {
                 return false;
             };
-            updates.iter().any(|update| update.member == NodeId(7) && update.accuser.is_none())
+            updates.unpacked().iter().any(|update| update.member == NodeId(7) && update.accuser.is_none())
         });
         updates.count() > 2
     };
@@ -350,7 +350,7 @@ fn updates_are_batched_into_few_floods() {
     // A peer reports another restart of the member every 20 ms for 20 s.
     for at in (20..20_000).step_by(20) {
         let state = MemberState::first_of_generation(at as u32 / 20);
-        let emitted = receive(&mut node, ms(at), 1, Body::Updates(vec![Update::new(NodeId(7), state)]));
+        let emitted = receive(&mut node, ms(at), 1, Body::Updates([Update::new(NodeId(7), state)].into()));
         assert!(at > 20 || is_flood(&emitted), "the first update is sent immediately");
         floods += usize::from(is_flood(&emitted));
         while let Some(due) = node.poll_timeout().filter(|due| *due < ms(at + 20)) {

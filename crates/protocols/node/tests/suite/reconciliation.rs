@@ -78,7 +78,7 @@ fn partial_transfer_is_ignored_on_a_new_connection() {
     let mut world = World::warm(3, &Config::default());
     world.run(Duration::from_secs(5));
     world.notify_link(NodeId(0), NodeId(1), ConnectionEvent::Up);
-    world.forge(NodeId(1), NodeId(0), Body::Delta { complete: true, entries: vec![entry(1, 5)] });
+    world.forge(NodeId(1), NodeId(0), Body::Delta { complete: true, entries: vec![entry(1, 5)].into() });
     world.forge(NodeId(1), NodeId(0), Body::FullState(vec![entry(1, 5)].into()));
     world.run(Duration::from_secs(5));
     assert!(world.live().all(|node| node.view().version(NodeId(1)) == 3), "write 4 is missing");

@@ -1,8 +1,8 @@
 //! Counts false positives per observer.
 
-use std::collections::BTreeMap;
+use std::num::NonZeroU64;
 
-use rumormill_protocol::{NodeId, Time};
+use rumormill_protocol::{NodeId, NodeMap, Time};
 use rumormill_results::{Run, metric};
 
 use crate::truth::{Faults, Pair, ZoneMap};
@@ -12,25 +12,36 @@ use crate::truth::{Faults, Pair, ZoneMap};
 #[derive(Debug, Default)]
 pub(super) struct FalsePositivePairs {
     /// The latest declaration, by observer and member.
-    pairs: BTreeMap<(NodeId, NodeId), Declaration>,
+    pairs: NodeMap<NodeMap<Declaration>>,
     /// Declarations about healthy members.
     of_healthy: u64,
     /// Those among them that came from healthy observers.
     of_healthy_at_healthy: u64,
 }
 
+/// A time, followed by a bit for whether the two nodes were on the same side of all partitions, and a set bit.
 #[derive(Clone, Copy, Debug)]
-struct Declaration {
-    at: Time,
-    /// Whether the two nodes were on the same side of all partitions.
-    is_reachable: bool,
+struct Declaration(NonZeroU64);
+
+impl Declaration {
+    fn new(at: Time, is_reachable: bool) -> Self {
+        Self(NonZeroU64::MIN | (at.nanos() << 2) | (u64::from(is_reachable) << 1))
+    }
+
+    const fn at(self) -> Time {
+        Time(self.0.get() >> 2)
+    }
+
+    const fn is_reachable(self) -> bool {
+        self.0.get() & 2 != 0
+    }
 }
 
 impl FalsePositivePairs {
     /// Records a false positive.
     pub(super) fn record_declaration(&mut self, at: Time, Pair { observer, member }: Pair, faults: &Faults) {
         let is_reachable = !faults.are_partitioned(observer, member);
-        self.pairs.insert((observer, member), Declaration { at, is_reachable });
+        self.pairs.get_or_default(observer).insert(member, Declaration::new(at, is_reachable));
         if !is_reachable {
             return;
         }
@@ -45,14 +56,17 @@ impl FalsePositivePairs {
 
     /// When the observer last declared the member dead.
     pub(super) fn declared_at(&self, Pair { observer, member }: Pair) -> Option<Time> {
-        self.pairs.get(&(observer, member)).map(|declaration| declaration.at)
+        self.get(observer, member).map(Declaration::at)
+    }
+
+    fn get(&self, observer: NodeId, member: NodeId) -> Option<Declaration> {
+        self.pairs.get(observer)?.get(member).copied()
     }
 
     /// Records a false positive that persists at the end. One that was excused by a partition counts now if
     /// that partition has healed.
     pub(super) fn record_persisting(&mut self, Pair { observer, member }: Pair, faults: &Faults) {
-        let is_counted =
-            self.pairs.get(&(observer, member)).is_some_and(|declaration| declaration.is_reachable);
+        let is_counted = self.get(observer, member).is_some_and(Declaration::is_reachable);
         if !is_counted && !faults.are_partitioned(observer, member) && !faults.ever_targets(member, observer)
         {
             self.of_healthy += 1;
@@ -63,8 +77,9 @@ impl FalsePositivePairs {
     pub(super) fn report(&self, zones: &ZoneMap, run: &mut Run) {
         run.metrics.set(metric::FALSE_POSITIVES_HEALTHY, self.of_healthy);
         run.metrics.set(metric::FALSE_POSITIVES_BOTH_HEALTHY, self.of_healthy_at_healthy);
-        for &(observer, member) in self.pairs.keys() {
-            if let Some((observer, member)) = zones.name(observer).zip(zones.name(member)) {
+        for (observer, members) in self.pairs.iter() {
+            let Some(observer) = zones.name(observer) else { continue };
+            for member in members.keys().filter_map(|member| zones.name(member)) {
                 let zone = run.details.zones.entry(observer.to_owned()).or_default();
                 *zone.false_positives.entry(member.to_owned()).or_default() += 1;
             }

@@ -36,7 +36,7 @@ impl Membership {
                 if cx.links.is_up(peer) {
                     let mut updates = vec![local_suspicion];
                     add_addresses(cx, peer, &mut updates);
-                    cx.send(peer, channel, MessageCategory::Updates, Body::Updates(updates));
+                    cx.send(peer, channel, MessageCategory::Updates, Body::Updates(updates.into()));
                 }
             }
         }

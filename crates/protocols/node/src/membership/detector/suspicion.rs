@@ -1,10 +1,14 @@
 //! Suspicion timers with Lifeguard's dynamic timeout.
 
-use std::{cmp::Reverse, collections::BinaryHeap, time::Duration};
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BinaryHeap},
+    time::Duration,
+};
 
 use rumormill_protocol::{NodeId, Time};
 
-use crate::{membership::MemberState, util::MemberMap};
+use crate::{membership::MemberState, util::SharedValues};
 
 /// Number of independent confirmations that reduce the timeout to its minimum (Lifeguard's K).
 const CONFIRMATIONS: usize = 3;
@@ -14,17 +18,17 @@ const CONFIRMATIONS: usize = 3;
 /// A refuted suspicion isn't removed until it expires, so the caller must check whether it still applies.
 #[derive(Debug, Default)]
 pub(crate) struct Suspicions {
-    open: MemberMap<Suspicion>,
-    /// Stored separately because most lookups in `open` don't need the timers.
-    clocks: MemberMap<SuspicionClock>,
-    /// Min-heap of deadlines. Stale entries are removed lazily, but the top one is always current.
-    deadlines: BinaryHeap<Reverse<(Time, NodeId)>>,
+    /// A mass failure raises thousands of suspicions at once, which differ only in the member.
+    open: SharedValues<Suspicion>,
+    /// The suspects by deadline. Stale entries are removed lazily, but the first one is always current.
+    deadlines: BTreeMap<Time, BinaryHeap<Reverse<NodeId>>>,
     next: Option<Time>,
 }
 
-/// Kept small so that several fit in a cache line.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq)]
 struct Suspicion {
+    end: Time,
+    since: Time,
     suspected_as: MemberState,
     /// The first accuser, and those that confirmed it.
     accusers: [NodeId; CONFIRMATIONS + 1],
@@ -35,12 +39,6 @@ struct Suspicion {
     checked: bool,
     /// Whether we have sent the final ping.
     has_last_ping: bool,
-}
-
-#[derive(Clone, Copy, Debug)]
-struct SuspicionClock {
-    since: Time,
-    end: Time,
     /// The timeout when fully confirmed. `max` applies with no confirmations.
     min: Duration,
     max: Duration,
@@ -103,22 +101,23 @@ impl Suspicions {
         accuser: Option<NodeId>,
     ) {
         let mut suspicion = Suspicion {
+            end: now,
+            since: now,
             suspected_as,
             accusers: [NodeId(0); CONFIRMATIONS + 1],
             accuser_count: 0,
             confirmations_needed: timeouts.confirmations_needed.min(CONFIRMATIONS) as u8,
             checked: false,
             has_last_ping: false,
+            min: timeouts.min,
+            max: timeouts.max,
         };
         if let Some(accuser) = accuser {
             suspicion.add_accuser(accuser);
         }
 
-        let end = now + suspicion.timeout(timeouts.min, timeouts.max);
-        self.open.insert(member, suspicion);
-        self.clocks.insert(member, SuspicionClock { since: now, end, min: timeouts.min, max: timeouts.max });
-        self.deadlines.push(Reverse((end, member)));
-        self.drop_stale_deadlines();
+        suspicion.end = now + suspicion.timeout();
+        self.store(member, suspicion);
     }
 
     /// Records a confirmation and shortens the timeout. Returns whether it counted and should be forwarded.
@@ -129,20 +128,15 @@ impl Suspicions {
         suspected_as: MemberState,
         accuser: NodeId,
     ) -> bool {
-        let Some(suspicion) = self.open.get_mut(member) else { return false };
-        if suspicion.suspected_as != suspected_as
-            || suspicion.is_confirmed()
-            || suspicion.accusers().contains(&accuser)
-        {
+        let Some(mut suspicion) = self.get(member, suspected_as).copied() else { return false };
+        if suspicion.is_confirmed() || suspicion.accusers().contains(&accuser) {
             return false;
         }
 
         suspicion.add_accuser(accuser);
-        let Some(clock) = self.clocks.get_mut(member) else { return false };
         // The new deadline may already have passed.
-        clock.end = (clock.since + suspicion.timeout(clock.min, clock.max)).max(now);
-        self.deadlines.push(Reverse((clock.end, member)));
-        self.drop_stale_deadlines();
+        suspicion.end = (suspicion.since + suspicion.timeout()).max(now);
+        self.store(member, suspicion);
         true
     }
 
@@ -154,24 +148,18 @@ impl Suspicions {
         suspected_as: MemberState,
         max: Duration,
     ) {
-        if self.is_open(member, suspected_as)
-            && let Some(clock) = self.clocks.get_mut(member)
-        {
-            clock.min = clock.min.min(max);
-            clock.max = clock.max.min(max);
-
-            let end = (clock.since + max).max(now);
-            if end < clock.end {
-                clock.end = end;
-                self.deadlines.push(Reverse((end, member)));
-                self.drop_stale_deadlines();
+        if let Some(&old) = self.get(member, suspected_as) {
+            let end = old.end.min((old.since + max).max(now));
+            let capped = Suspicion { min: old.min.min(max), max: old.max.min(max), end, ..old };
+            if capped != old {
+                self.store(member, capped);
             }
         }
     }
 
     /// Whether a suspicion is open for this incarnation of `member`.
     pub(crate) fn is_open(&self, member: NodeId, suspected_as: MemberState) -> bool {
-        self.open.get(member).is_some_and(|suspicion| suspicion.suspected_as == suspected_as)
+        self.get(member, suspected_as).is_some()
     }
 
     /// Returns the accusers so far, unless the suspicion is already fully confirmed.
@@ -180,18 +168,17 @@ impl Suspicions {
         member: NodeId,
         suspected_as: MemberState,
     ) -> Option<&[NodeId]> {
-        let suspicion = self.open.get(member).filter(|suspicion| suspicion.suspected_as == suspected_as)?;
+        let suspicion = self.get(member, suspected_as)?;
         (!suspicion.is_confirmed()).then(|| suspicion.accusers())
     }
 
     pub(crate) fn started_at(&self, member: NodeId) -> Option<Time> {
-        self.clocks.get(member).map(|clock| clock.since)
+        self.open.get(member).map(|suspicion| suspicion.since)
     }
 
     /// Cancels a suspicion, returning whether there was one.
     pub(crate) fn forget(&mut self, member: NodeId) -> bool {
         let was_open = self.open.remove(member).is_some();
-        self.clocks.remove(member);
         self.drop_stale_deadlines();
         was_open
     }
@@ -203,14 +190,15 @@ impl Suspicions {
 
     /// All suspects.
     pub(crate) fn members(&self) -> Vec<NodeId> {
-        self.open.members().collect()
+        self.open.iter().map(|(member, _)| member).collect()
     }
 
     /// Returns whether `me` must probe a member because others suspect it.
     /// Marks the suspicion as checked, so this is true only once.
     pub(crate) fn try_start_confirmation(&mut self, me: NodeId, member: NodeId) -> bool {
-        let Some(suspicion) = self.open.get_mut(member) else { return false };
-        !std::mem::replace(&mut suspicion.checked, true) && !suspicion.accusers().contains(&me)
+        let Some(&old) = self.open.get(member).filter(|old| !old.checked) else { return false };
+        self.store(member, Suspicion { checked: true, ..old });
+        !old.accusers().contains(&me)
     }
 
     /// Returns the earliest deadline.
@@ -220,73 +208,81 @@ impl Suspicions {
 
     /// The suspect that [`pop`](Self::pop) would return.
     pub(crate) fn peek(&self, now: Time) -> Option<NodeId> {
-        self.deadlines.peek().filter(|Reverse((end, _))| *end <= now).map(|Reverse((_, member))| *member)
+        let (_, members) = self.deadlines.first_key_value().filter(|(end, _)| **end <= now)?;
+        members.peek().map(|Reverse(member)| *member)
     }
 
     /// Moves the deadline to `end` to allow for a final ping. Succeeds only once per suspicion.
     pub(crate) fn try_start_last_ping(&mut self, member: NodeId, end: Time) -> bool {
-        let Some((suspicion, clock)) = self.open.get_mut(member).zip(self.clocks.get_mut(member)) else {
-            return false;
-        };
-        if std::mem::replace(&mut suspicion.has_last_ping, true) {
-            return false;
-        }
-
-        clock.end = end;
-        self.deadlines.push(Reverse((end, member)));
-        self.drop_stale_deadlines();
+        let Some(&old) = self.open.get(member).filter(|old| !old.has_last_ping) else { return false };
+        self.store(member, Suspicion { has_last_ping: true, end, ..old });
         true
     }
 
     /// Removes an expired suspicion, returning the suspect, its suspected state and the start time.
     pub(crate) fn pop(&mut self, now: Time) -> Option<(NodeId, MemberState, Time)> {
-        if self.next()? > now {
-            return None;
-        }
-
-        let Reverse((_, member)) = self.deadlines.pop()?;
+        let member = self.peek(now)?;
         let suspicion = self.open.remove(member)?;
-        let clock = self.clocks.remove(member)?;
         self.drop_stale_deadlines();
-        Some((member, suspicion.suspected_as, clock.since))
+        Some((member, suspicion.suspected_as, suspicion.since))
     }
 
     /// Marks a local suspicion as broadcast. It stays open for at least [`broadcast_timeout`] from now,
     /// regardless of confirmations.
     pub(crate) fn mark_broadcast(&mut self, now: Time, member: NodeId) {
-        if let Some(clock) = self.clocks.get_mut(member) {
-            let counted = now.since(clock.since).min(clock.min - broadcast_timeout(clock.min));
-            clock.since = Time(now.nanos() - counted.as_nanos() as u64);
-            clock.end = clock.end.max(clock.since + clock.min);
-            self.deadlines.push(Reverse((clock.end, member)));
-            self.drop_stale_deadlines();
+        if let Some(&old) = self.open.get(member) {
+            let counted = now.since(old.since).min(old.min - broadcast_timeout(old.min));
+            let since = Time(now.nanos() - counted.as_nanos() as u64);
+            self.store(member, Suspicion { since, end: old.end.max(since + old.min), ..old });
         }
     }
 
     /// Extends every deadline.
     pub(crate) fn postpone(&mut self, now: Time, by: Duration) {
+        for suspicion in self.open.values_mut() {
+            suspicion.since = (suspicion.since + by).min(now);
+            suspicion.end += by;
+        }
+
         self.deadlines.clear();
-        for (member, clock) in self.clocks.iter_mut() {
-            clock.since = (clock.since + by).min(now);
-            clock.end += by;
-            self.deadlines.push(Reverse((clock.end, member)));
+        for (member, suspicion) in self.open.iter() {
+            self.deadlines.entry(suspicion.end).or_default().push(Reverse(member));
         }
         self.drop_stale_deadlines();
     }
 
-    /// Pops stale deadlines until the top of the heap is current.
-    fn drop_stale_deadlines(&mut self) {
-        while let Some(Reverse((end, member))) = self.deadlines.peek()
-            && self.clocks.get(*member).is_none_or(|clock| clock.end != *end)
-        {
-            self.deadlines.pop();
-        }
-        self.next = self.deadlines.peek().map(|Reverse((end, _))| *end);
+    fn get(&self, member: NodeId, suspected_as: MemberState) -> Option<&Suspicion> {
+        self.open.get(member).filter(|suspicion| suspicion.suspected_as == suspected_as)
+    }
 
-        if self.deadlines.is_empty() {
-            // Release the allocations.
-            *self = Self::default();
+    /// Adds or replaces a suspicion.
+    fn store(&mut self, member: NodeId, suspicion: Suspicion) {
+        let old_end = self.open.get(member).map(|old| old.end);
+        self.open.insert(member, suspicion);
+        if old_end != Some(suspicion.end) {
+            self.deadlines.entry(suspicion.end).or_default().push(Reverse(member));
+            self.drop_stale_deadlines();
         }
+    }
+
+    /// Pops stale deadlines until the first one is current.
+    fn drop_stale_deadlines(&mut self) {
+        while self.open.len() > 0
+            && let Some(mut first) = self.deadlines.first_entry()
+        {
+            let end = *first.key();
+            match first.get().peek() {
+                Some(&Reverse(member)) if self.open.get(member).is_some_and(|open| open.end == end) => {
+                    self.next = Some(end);
+                    return;
+                }
+                Some(_) => drop(first.get_mut().pop()),
+                None => drop(first.remove()),
+            }
+        }
+
+        // Release the allocations.
+        *self = Self::default();
     }
 }
 
@@ -304,9 +300,9 @@ impl Suspicion {
         &self.accusers[..self.accuser_count as usize]
     }
 
-    fn timeout(&self, min: Duration, max: Duration) -> Duration {
+    fn timeout(&self) -> Duration {
         let confirmations = self.accuser_count.saturating_sub(1);
-        timeout(min, max, usize::from(confirmations), usize::from(self.confirmations_needed))
+        timeout(self.min, self.max, usize::from(confirmations), usize::from(self.confirmations_needed))
     }
 }
 
@@ -378,7 +374,7 @@ mod tests {
         assert!(suspicions.confirm(at(6), NodeId(9), again, NodeId(2)));
         assert_eq!(suspicions.pop(at(40)), Some((NodeId(9), again, at(5))));
         assert_eq!(suspicions.pop(at(61)), Some((NodeId(8), SUSPECT, at(1))));
-        assert_eq!((suspicions.open.len(), suspicions.next(), suspicions.deadlines.capacity()), (0, None, 0));
+        assert_eq!((suspicions.open.len(), suspicions.next(), suspicions.deadlines.len()), (0, None, 0));
     }
 
     #[test]

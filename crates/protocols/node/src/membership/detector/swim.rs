@@ -119,7 +119,7 @@ impl Membership {
 
         if let Some(target) = target {
             let updates = self.take_piggyback(cx, target);
-            cx.send(target, Channel::Datagram, MessageCategory::Reconnect, Body::Updates(updates));
+            cx.send(target, Channel::Datagram, MessageCategory::Reconnect, Body::Updates(updates.into()));
             cx.stall.record_probe();
         }
     }

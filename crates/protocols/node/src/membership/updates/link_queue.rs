@@ -1,6 +1,8 @@
 //! The membership update queue for sticky peers (long-lived overlay neighbors).
 
-use rumormill_protocol::NodeId;
+use std::num::NonZeroU16;
+
+use rumormill_protocol::{NodeId, NodeMap, Status};
 
 use crate::{membership::MemberState, node::LinkSet, wire::Update};
 
@@ -8,159 +10,129 @@ use crate::{membership::MemberState, node::LinkSet, wire::Update};
 const MAX_WAITING: usize = 4096;
 
 /// Updates to be sent once on every connection other than the one they arrived on.
-///
-/// Stored as parallel vectors to keep searches cache-friendly.
 #[derive(Debug, Default)]
 pub(crate) struct LinkQueue {
-    /// Oldest first.
+    /// Oldest first. A removed update leaves a gap, until the list would have to grow.
     waiting: Vec<Waiting>,
-    /// Sequence number of each update in `waiting`.
-    numbers: Vec<u32>,
-    /// The connections over which each waiting update was sent or received.
-    sent: Vec<LinkSet>,
-    /// The waiting updates by member, in ascending order.
-    by_member: Vec<Latest>,
-    next_number: u32,
+    /// Each member's position in `waiting`, counting from 1.
+    positions: NodeMap<NonZeroU16>,
 }
 
 #[derive(Clone, Copy, Debug)]
 struct Waiting {
     member: NodeId,
+    /// Unknown for a gap.
     state: MemberState,
-    accuser: Option<NodeId>,
+    /// The connections over which the update was sent or received.
+    sent: LinkSet,
 }
 
-#[derive(Clone, Copy, Debug)]
-struct Latest {
-    member: NodeId,
-    state: MemberState,
-    number: u32,
+impl Waiting {
+    fn is_gap(&self) -> bool {
+        self.state == MemberState::UNKNOWN
+    }
 }
 
 impl LinkQueue {
     /// Queues an update that arrived on `source`, replacing any older one for the same member.
     pub(crate) fn push(&mut self, update: Update, source: LinkSet) {
         let Update { member, state, accuser, .. } = update;
-        if !self.remove(member)
-            && self.waiting.len() >= MAX_WAITING
+        // Only a suspicion has a use for its accuser.
+        debug_assert!(
+            accuser.is_none() || state.status() != Status::Suspect,
+            "sticky peers don't flood accusers"
+        );
+        self.withdraw(member);
+        while self.positions.len() >= MAX_WAITING
             && let Some(dropped) = self.waiting.pop()
         {
-            self.numbers.pop();
-            self.sent.pop();
-            self.forget_members(&mut [dropped.member]);
+            if !dropped.is_gap() {
+                self.positions.remove(dropped.member);
+            }
         }
 
-        if self.waiting.is_empty() {
-            self.next_number = 0;
+        if self.waiting.len() == self.waiting.capacity() {
+            if self.waiting.len() > self.positions.len() {
+                self.retain(|_| true);
+            }
+            self.waiting.reserve_exact(4 + self.waiting.len() / 4);
         }
-        let latest = Latest { member, state, number: self.next_number };
-        self.next_number += 1;
-        match self.index(member) {
-            Ok(index) => self.by_member[index] = latest,
-            Err(index) => self.by_member.insert(index, latest),
-        }
-
-        self.waiting.push(Waiting { member, state, accuser });
-        self.numbers.push(latest.number);
-        self.sent.push(source);
-    }
-
-    /// Removes the update of a member from the queue. Returns whether there was one.
-    fn remove(&mut self, member: NodeId) -> bool {
-        let slot = self.index(member).ok().and_then(|index| self.position(self.by_member[index].number));
-        if let Some(slot) = slot {
-            self.waiting.remove(slot);
-            self.numbers.remove(slot);
-            self.sent.remove(slot);
-        }
-        slot.is_some()
+        self.positions.insert(member, position(self.waiting.len()));
+        self.waiting.push(Waiting { member, state, sent: source });
     }
 
     /// Retracts the queued update for `member`.
     pub(crate) fn withdraw(&mut self, member: NodeId) {
-        if self.remove(member) {
-            self.forget_members(&mut [member]);
+        if let Some(position) = self.positions.remove(member) {
+            self.waiting[usize::from(position.get()) - 1].state = MemberState::UNKNOWN;
         }
     }
 
-    fn index(&self, member: NodeId) -> Result<usize, usize> {
-        self.by_member.binary_search_by_key(&member, |latest| latest.member)
-    }
-
-    fn position(&self, number: u32) -> Option<usize> {
-        self.numbers.binary_search(&number).ok()
-    }
-
-    fn forget_members(&mut self, members: &mut [NodeId]) {
-        members.sort_unstable();
-        self.by_member.retain(|latest| members.binary_search(&latest.member).is_err());
-    }
-
     pub(crate) const fn is_empty(&self) -> bool {
-        self.waiting.is_empty()
+        self.positions.is_empty()
     }
 
     /// Records that a duplicate arrived on `links`, which therefore don't need the update.
     #[inline]
     pub(crate) fn record_duplicate(&mut self, member: NodeId, state: MemberState, links: LinkSet) {
-        let Some(latest) = self.index(member).ok().map(|index| self.by_member[index]) else { return };
-        if links != 0
-            && latest.state == state
-            && let Some(slot) = self.position(latest.number)
-        {
-            self.sent[slot] |= links;
+        let Some(position) = self.positions.get(member) else { return };
+        let waiting = &mut self.waiting[usize::from(position.get()) - 1];
+        if waiting.state == state {
+            waiting.sent |= links;
         }
     }
 
-    /// Returns up to `updates_max` updates not yet sent on `link`, oldest first, and marks them as sent.
-    pub(crate) fn take_for(&mut self, link: LinkSet, updates_max: usize) -> Vec<Update> {
-        let unsent = self.sent.iter().filter(|sent| **sent & link == 0).count();
-        let mut taken = Vec::with_capacity(unsent.min(updates_max));
-        let waiting = self.sent.iter_mut().zip(&self.waiting);
-        for (sent, waiting) in waiting.filter(|(sent, _)| **sent & link == 0).take(updates_max) {
-            *sent |= link;
-            taken.push(Update { accuser: waiting.accuser, ..Update::new(waiting.member, waiting.state) });
-        }
-        taken
+    /// Returns the updates not yet sent on `link`, oldest first, and marks them as sent.
+    pub(crate) fn take_for(&mut self, link: LinkSet) -> impl Iterator<Item = Update> {
+        let unsent =
+            self.waiting.iter_mut().filter(move |waiting| waiting.sent & link == 0 && !waiting.is_gap());
+        unsent.map(move |waiting| {
+            waiting.sent |= link;
+            Update::new(waiting.member, waiting.state)
+        })
     }
 
     /// Drops the updates that have been sent on all of `links`, unless that set is empty.
     pub(crate) fn drop_sent(&mut self, links: LinkSet) {
-        if links == 0 || !self.sent.iter().any(|sent| links & !sent == 0) {
+        let is_sent = |waiting: &Waiting| links & !waiting.sent == 0;
+        if links == 0 || !self.waiting.iter().any(is_sent) {
             return;
         }
 
-        let mut kept = 0;
-        let mut dropped = Vec::new();
-        for slot in 0..self.waiting.len() {
-            if links & !self.sent[slot] == 0 {
-                dropped.push(self.waiting[slot].member);
-            } else {
-                self.waiting[kept] = self.waiting[slot];
-                self.numbers[kept] = self.numbers[slot];
-                self.sent[kept] = self.sent[slot];
-                kept += 1;
-            }
-        }
-
-        if kept == 0 {
+        if self.waiting.iter().all(is_sent) {
             // Release the allocations.
             *self = Self::default();
-            return;
+        } else {
+            self.retain(|waiting| !is_sent(waiting));
+            self.waiting.shrink_to(2 * self.waiting.len());
         }
+    }
 
-        self.waiting.truncate(kept);
-        self.numbers.truncate(kept);
-        self.sent.truncate(kept);
-        self.forget_members(&mut dropped);
+    /// Drops the other updates, and closes all gaps.
+    fn retain(&mut self, keep: impl Fn(&Waiting) -> bool) {
+        let mut kept = 0;
+        self.waiting.retain(|waiting| {
+            let is_kept = !waiting.is_gap() && keep(waiting);
+            if is_kept {
+                self.positions.insert(waiting.member, position(kept));
+                kept += 1;
+            } else if !waiting.is_gap() {
+                self.positions.remove(waiting.member);
+            }
+            is_kept
+        });
     }
 
     /// Clears a closed connection's bit, so that the next connection to use it receives every update.
     pub(crate) fn forget(&mut self, link: LinkSet) {
-        for sent in &mut self.sent {
-            *sent &= !link;
+        for waiting in &mut self.waiting {
+            waiting.sent &= !link;
         }
     }
+}
+
+const fn position(index: usize) -> NonZeroU16 {
+    NonZeroU16::MIN.saturating_add(index as u16)
 }
 
 #[cfg(test)]
@@ -177,16 +149,20 @@ mod tests {
         queue.push(update(1, 1), 0b01);
         queue.push(update(2, 1), 0);
         queue.record_duplicate(NodeId(2), MemberState::alive(9), 0b10);
-        assert_eq!(queue.take_for(0b10, 1), [update(1, 1)], "the oldest first");
-        assert_eq!(queue.take_for(0b10, 9), [update(2, 1)]);
+        assert_eq!(queue.take_for(0b10).next(), Some(update(1, 1)), "the oldest first");
+        assert_eq!(Vec::from_iter(queue.take_for(0b10)), [update(2, 1)]);
 
         queue.drop_sent(0b11);
         assert_eq!(queue.waiting.len(), 1, "fully sent updates are dropped");
         queue.record_duplicate(NodeId(2), MemberState::alive(1), 0b01);
-        assert_eq!(queue.take_for(0b01, 9), []);
+        assert_eq!(queue.take_for(0b01).next(), None);
 
         queue.forget(0b10);
-        assert_eq!(queue.take_for(0b10, 9), [update(2, 1)], "a new connection has not received it");
+        assert_eq!(
+            Vec::from_iter(queue.take_for(0b10)),
+            [update(2, 1)],
+            "a new connection has not received it"
+        );
         queue.drop_sent(0b01);
         assert!(queue.is_empty());
     }

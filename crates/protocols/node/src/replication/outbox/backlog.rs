@@ -1,6 +1,6 @@
 //! The per-peer queue of unsent writes.
 
-use std::collections::VecDeque;
+use std::{collections::VecDeque, sync::Arc};
 
 use rumormill_protocol::{Dot, Entry, NodeId};
 use rustc_hash::FxHashMap;
@@ -8,7 +8,7 @@ use rustc_hash::FxHashMap;
 use crate::{
     replication::{
         batches::{ENTRY_OVERHEAD_BYTES, approximate_bytes},
-        store::NodeStore,
+        store::{EntryList, NodeStore, WriterLog},
     },
     util::limits::CHUNK_BYTES,
     wire::Body,
@@ -157,7 +157,10 @@ impl Backlog {
 
     /// Fills `batch` from the front of the queue, for as long as the entries have this `reason`.
     fn fill(&mut self, reason: QueueReason, store: &NodeStore, bytes_max: usize, batch: &mut Batch) {
-        batch.entries.reserve(self.order.len().min(bytes_max / ENTRY_OVERHEAD_BYTES));
+        // A transfer of the whole state makes no copies.
+        if !self.completion_pending {
+            batch.entries.reserve(self.order.len().min(bytes_max / ENTRY_OVERHEAD_BYTES));
+        }
         while batch.bytes < bytes_max && self.front_has(reason) {
             self.take_front(store, bytes_max, batch);
         }
@@ -192,12 +195,17 @@ impl Backlog {
         let Some(pending) = self.pending.remove(&writer) else { return };
         self.repairs -= usize::from(pending.reason == QueueReason::Repair);
 
-        for entry in store.state().writes_from(Dot { writer, counter: pending.first }) {
-            if batch.bytes >= bytes_max {
-                return self.add(entry.dot, pending.reason);
-            }
-            batch.bytes += approximate_bytes(entry);
-            batch.entries.push(entry.clone());
+        let first = Dot { writer, counter: pending.first };
+        // Pushes take short turns, so a writer may follow itself.
+        let left_out = if pending.reason != QueueReason::Push
+            && let Some(log) = store.log_to_share(first)
+        {
+            batch.refer_to(log, first, bytes_max)
+        } else {
+            batch.copy(store.state().writes_from(first), bytes_max)
+        };
+        if let Some(entry) = left_out {
+            self.add(entry.dot, pending.reason);
         }
     }
 
@@ -214,8 +222,42 @@ impl Backlog {
 /// The writes of one message.
 #[derive(Default)]
 struct Batch {
-    entries: Vec<Entry>,
+    entries: EntryList,
     bytes: usize,
+}
+
+impl Batch {
+    /// Adds writes until the batch reaches `bytes_max`, and returns the first that is left out.
+    #[inline]
+    fn copy<'a>(&mut self, entries: impl Iterator<Item = &'a Entry>, bytes_max: usize) -> Option<&'a Entry> {
+        for entry in entries {
+            if self.bytes >= bytes_max {
+                return Some(entry);
+            }
+            self.bytes += approximate_bytes(entry);
+            self.entries.push(entry);
+        }
+        None
+    }
+
+    /// Like [`copy`](Self::copy), for the writes of a log from `first` on.
+    fn refer_to<'a>(&mut self, log: &'a Arc<WriterLog>, first: Dot, bytes_max: usize) -> Option<&'a Entry> {
+        let whole_bytes = self.bytes + log.transfer().approximate_bytes;
+        if first.counter <= 1 && whole_bytes <= bytes_max {
+            self.bytes = whole_bytes;
+            self.entries.push_part(log, 0..log.len());
+            return None;
+        }
+
+        let start = log.partition_point(|entry| entry.dot < first);
+        let mut end = start;
+        while end < log.len() && self.bytes < bytes_max {
+            self.bytes += approximate_bytes(&log[end]);
+            end += 1;
+        }
+        self.entries.push_part(log, start..end);
+        log[end..].first()
+    }
 }
 
 #[cfg(test)]
@@ -242,7 +284,8 @@ mod tests {
             backlog.add(entry.dot, QueueReason::Push);
         }
 
-        let expected = [Body::Rumors(vec![other]), Body::SparseWrites { after: 1, entries: vec![last] }];
+        let expected =
+            [Body::Rumors(vec![other].into()), Body::SparseWrites { after: 1, entries: vec![last].into() }];
         assert_eq!(messages(&mut backlog, &store, 10_000), expected);
     }
 
@@ -254,7 +297,7 @@ mod tests {
         for entry in &written {
             backlog.add(entry.dot, QueueReason::Push);
         }
-        let expected = [0, 2, 1].map(|index| Body::Rumors(vec![written[index].clone()]));
+        let expected = [0, 2, 1].map(|index| Body::Rumors(vec![written[index].clone()].into()));
         assert_eq!(messages(&mut backlog, &store, 1), expected);
     }
 
@@ -266,7 +309,10 @@ mod tests {
         backlog.add(entry.dot, QueueReason::Repair);
         backlog.queue_completion();
         backlog.skip(entry.dot);
-        assert_eq!(messages(&mut backlog, &store, 1), [Body::Delta { complete: true, entries: Vec::new() }]);
+        assert_eq!(
+            messages(&mut backlog, &store, 1),
+            [Body::Delta { complete: true, entries: Vec::new().into() }]
+        );
         assert!(backlog.is_empty());
     }
 }

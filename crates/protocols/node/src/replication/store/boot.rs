@@ -5,10 +5,11 @@ use std::{
     sync::{Arc, OnceLock},
 };
 
-use rumormill_protocol::{NodeId, WarmBoot, is_multi_writer};
+use rumormill_protocol::{Entry, NodeId, WarmBoot, is_multi_writer};
 
 use super::{
-    key_index::WarmBootItems, state_page::WarmBootPage, totals::DigestTotals, writer_log::LogSummary,
+    WriterLog, key_index::WarmBootItems, state_page::WarmBootPage, totals::DigestTotals,
+    writer_log::LogSummary,
 };
 use crate::{
     membership::{MemberState, state_hash},
@@ -29,6 +30,8 @@ pub(crate) struct WarmBootState {
     pub(crate) has_shared_keys: bool,
     /// Indexed by writer.
     pub(super) logs: Box<[LogSummary]>,
+    /// The logs that have been sent, indexed by writer.
+    shared_logs: Box<[OnceLock<Arc<WriterLog>>]>,
     /// The state split into message-sized pages.
     pages: OnceLock<Vec<WarmBootPage>>,
     /// The last element stands for all later writers.
@@ -54,6 +57,7 @@ impl WarmBootState {
             members_hash: members.fold(0, u64::wrapping_add),
             state_hash,
             has_shared_keys: warm.entries.iter().any(|entry| is_multi_writer(&entry.key)),
+            shared_logs: logs.iter().map(|_| OnceLock::new()).collect(),
             logs,
             pages: OnceLock::new(),
             page_by_writer: OnceLock::new(),
@@ -65,6 +69,15 @@ impl WarmBootState {
 
     pub(crate) fn initial_count(&self) -> usize {
         self.warm.members.len()
+    }
+
+    /// Returns the log of a writer that has one, in the form that messages and other nodes can share.
+    pub(super) fn shared_log(
+        &self,
+        writer: NodeId,
+        intern: impl FnOnce(Vec<Entry>) -> Arc<WriterLog>,
+    ) -> &Arc<WriterLog> {
+        self.shared_logs[writer.index()].get_or_init(|| intern(self.warm.log(writer).to_vec()))
     }
 
     pub(crate) fn pages(&self) -> &[WarmBootPage] {

@@ -2,13 +2,13 @@
 
 use std::{ops::Range, sync::Arc};
 
-use rumormill_protocol::NodeId;
+use rumormill_protocol::{NodeId, NodeMap};
 
 use super::{
     WriterLog,
     history::{History, Position, Step},
     writer_log::LogSummary,
-    writer_table::{ALL_WRITERS, WriterTable, differing_writers, overlay},
+    writer_table::{ALL_WRITERS, differing_positions, differing_writers, overlay},
 };
 
 /// A history is worth replacing once more than one in this many logs don't fit in it.
@@ -27,9 +27,9 @@ const MAX_MOVED_LOG_BYTES: usize = 32 * 1024;
 pub(super) struct ChangedLogs {
     /// `None` for a node that shares nothing.
     history: Option<Arc<History>>,
-    positions: WriterTable<Position>,
+    positions: NodeMap<Position>,
     /// The logs that aren't in the history, such as those of very busy writers.
-    overflow: WriterTable<Arc<WriterLog>>,
+    overflow: NodeMap<Arc<WriterLog>>,
     /// The number of changes since we moved to this history.
     changes: usize,
 }
@@ -129,7 +129,11 @@ impl ChangedLogs {
 
     /// Visits the versions of `writers` in no particular order, which is faster than reading their logs.
     pub(super) fn for_each_version(&self, writers: Range<NodeId>, mut visit: impl FnMut(NodeId, u64)) {
-        self.steps(writers.clone()).for_each(|(writer, step)| visit(writer, step.summary.version));
+        if let Some(history) = &self.history {
+            let positions = self.positions.range(writers.clone());
+            let versions = positions.filter_map(|(writer, at)| Some((writer, history.version(writer, *at)?)));
+            versions.for_each(|(writer, version)| visit(writer, version));
+        }
         self.overflow.range(writers).for_each(|(writer, log)| visit(writer, log.version()));
     }
 
@@ -156,7 +160,7 @@ impl ChangedLogs {
             return differing_writers(ours, theirs, Arc::ptr_eq).collect();
         }
 
-        let mut found = self.positions.differences(&other.positions, writers.clone());
+        let mut found = differing_positions([&self.positions, &other.positions], writers.clone());
         let [ours, theirs] = [self, other].map(|logs| logs.overflow.range(writers.clone()));
         let sorted = found.len();
         found.extend(differing_writers(ours, theirs, Arc::ptr_eq));

@@ -8,7 +8,7 @@ use std::{
     num::NonZeroU8,
     sync::{
         Arc, Mutex, OnceLock, PoisonError, Weak,
-        atomic::{AtomicBool, AtomicU8, Ordering::Relaxed},
+        atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering::Relaxed},
     },
 };
 
@@ -34,7 +34,13 @@ const GROUP_WRITERS: usize = 1_024;
 const UNLINKED: u8 = u8::MAX;
 
 /// The same step of consecutive writers.
-type Block = [OnceLock<Step>; BLOCK_WRITERS];
+#[derive(Debug)]
+struct Block {
+    steps: [OnceLock<Step>; BLOCK_WRITERS],
+    /// Copies of the steps' versions. A digest reads all of them, which takes a tenth of the cache lines here.
+    versions: [AtomicU64; BLOCK_WRITERS],
+}
+
 type Group = [OnceLock<Box<Block>>; MAX_STEPS * GROUP_WRITERS / BLOCK_WRITERS];
 
 /// Hands out a process's latest history.
@@ -76,8 +82,19 @@ impl Histories {
 impl History {
     #[inline]
     pub(super) fn step(&self, writer: NodeId, position: Position) -> Option<&Step> {
+        self.block(writer, position)?.steps[writer.index() % BLOCK_WRITERS].get()
+    }
+
+    /// Returns the version of a step that exists.
+    #[inline]
+    pub(super) fn version(&self, writer: NodeId, position: Position) -> Option<u64> {
+        Some(self.block(writer, position)?.versions[writer.index() % BLOCK_WRITERS].load(Relaxed))
+    }
+
+    #[inline]
+    fn block(&self, writer: NodeId, position: Position) -> Option<&Block> {
         let group = self.groups.get(writer.index() / GROUP_WRITERS)?.get()?;
-        group.get(block_index(writer, position))?.get()?[writer.index() % BLOCK_WRITERS].get()
+        group.get(block_index(writer, position))?.get().map(Box::as_ref)
     }
 
     /// Returns the step that one write leads to from `position`, if a node has taken it.
@@ -89,12 +106,22 @@ impl History {
 
     /// Returns the position of this very log, after adding it if it is new and the writer has room.
     pub(super) fn intern(&self, writer: NodeId, log: &Arc<WriterLog>) -> Option<Position> {
-        let group = self.groups.get(writer.index() / GROUP_WRITERS)?.get_or_init(empty_slots);
+        let hint = Position::new(log.position_hint.load(Relaxed));
+        if hint.and_then(|hint| self.step(writer, hint)).is_some_and(|step| Arc::ptr_eq(&step.log, log)) {
+            return hint;
+        }
+
+        let group = self.groups.get(writer.index() / GROUP_WRITERS)?.get_or_init(empty_group);
         let mut held_bytes = 0;
         for position in positions_after(None) {
-            let block = group[block_index(writer, position)].get_or_init(empty_slots);
-            let step = block[writer.index() % BLOCK_WRITERS].get_or_init(|| Step::new(log));
+            let block = group[block_index(writer, position)].get_or_init(Block::empty);
+            let index = writer.index() % BLOCK_WRITERS;
+            let step = block.steps[index].get_or_init(|| {
+                block.versions[index].store(log.version(), Relaxed);
+                Step::new(log)
+            });
             if Arc::ptr_eq(&step.log, log) {
+                log.position_hint.store(position.get(), Relaxed);
                 return Some(position);
             }
 
@@ -116,6 +143,15 @@ impl History {
     pub(super) fn replacement(&self) -> Arc<Self> {
         self.is_replaced.store(true, Relaxed);
         self.histories.latest()
+    }
+}
+
+impl Block {
+    fn empty() -> Box<Self> {
+        Box::new(Self {
+            steps: [const { OnceLock::new() }; BLOCK_WRITERS],
+            versions: [const { AtomicU64::new(0) }; BLOCK_WRITERS],
+        })
     }
 }
 
@@ -162,6 +198,6 @@ fn block_index(writer: NodeId, position: Position) -> usize {
     writer.index() % GROUP_WRITERS / BLOCK_WRITERS * MAX_STEPS + usize::from(position.get() - 1)
 }
 
-fn empty_slots<T, const N: usize>() -> Box<[OnceLock<T>; N]> {
-    Box::new([const { OnceLock::new() }; N])
+fn empty_group() -> Box<Group> {
+    Box::new([const { OnceLock::new() }; _])
 }

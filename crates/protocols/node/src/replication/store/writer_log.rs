@@ -4,14 +4,15 @@ use std::{
     collections::BTreeMap,
     hash::{DefaultHasher, Hash, Hasher},
     ops::Deref,
-    sync::{Arc, Mutex, OnceLock, PoisonError, Weak},
+    sync::{Arc, Mutex, OnceLock, PoisonError, Weak, atomic::AtomicU8},
 };
 
-use rumormill_protocol::{Entry, Key, varint_len};
+use rumormill_protocol::{Entry, Key, is_multi_writer, varint_len};
 
 use super::journal::{Journal, LogView, are_equal};
 use crate::{
     patch,
+    replication::batches::approximate_bytes,
     util::writes_hash,
     wire::{FULL_ID_BYTES, IdEncoding, key_header, member_id_bytes},
 };
@@ -31,7 +32,19 @@ pub(crate) struct WriterLog {
     content_hash: OnceLock<u64>,
     /// The writes with their patches applied, or `None` if there are no patches.
     decoded: OnceLock<Option<Arc<[Entry]>>>,
+    transfer: OnceLock<Transfer>,
     pub(super) successor: Successor,
+    /// The log's last known position in a history, or 0.
+    pub(super) position_hint: AtomicU8,
+}
+
+/// What nodes need to know to send and adopt a whole log, without reading the writes.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Transfer {
+    /// The sum of the writes' [`approximate_bytes`].
+    pub(crate) approximate_bytes: usize,
+    /// Whether there are neither patches nor shared keys.
+    pub(crate) is_plain: bool,
 }
 
 /// What a node needs to know about a log to keep its totals, without reading the writes.
@@ -94,7 +107,9 @@ impl WriterLog {
             storage: Storage::Base { entries: entries.into(), journal: OnceLock::new() },
             content_hash: OnceLock::new(),
             decoded: OnceLock::new(),
+            transfer: OnceLock::new(),
             successor: Successor::default(),
+            position_hint: AtomicU8::new(0),
         }
     }
 
@@ -130,7 +145,9 @@ impl WriterLog {
             hash: self.hash.wrapping_add(writes_hash(added)),
             content_hash: OnceLock::new(),
             decoded: OnceLock::new(),
+            transfer: OnceLock::new(),
             successor: Successor::default(),
+            position_hint: AtomicU8::new(0),
         };
 
         for removed in LogView::with_journal(base, journal, writes + 1).last_replaced() {
@@ -168,6 +185,19 @@ impl WriterLog {
             Storage::Base { entries, .. } => LogView::new(entries),
             Storage::Appended { base, journal, writes, .. } => LogView::with_journal(base, journal, *writes),
         }
+    }
+
+    #[inline]
+    pub(crate) fn transfer(&self) -> Transfer {
+        *self.transfer.get_or_init(|| Transfer {
+            approximate_bytes: self.iter().map(approximate_bytes).sum(),
+            is_plain: !self.iter().any(|entry| patch::is_patch(&entry.key) || is_multi_writer(&entry.key)),
+        })
+    }
+
+    /// Whether reading the log as a slice doesn't copy it.
+    pub(super) const fn is_contiguous(&self) -> bool {
+        matches!(self.storage, Storage::Base { .. })
     }
 
     pub(crate) const fn len(&self) -> usize {

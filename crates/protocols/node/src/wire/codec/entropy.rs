@@ -4,6 +4,8 @@
 
 use rumormill_protocol::{Entry, mix};
 
+use crate::EntryList;
+
 /// Overhead of a zstd frame and its length prefix.
 const FRAME_BYTES: usize = 12;
 
@@ -32,7 +34,7 @@ const MAX_DEVIATIONS: usize = 4;
 
 /// Whether a body of `body_bytes` containing `entries` is almost entirely random data. May miss a few repeats
 /// of the same random value.
-pub(super) fn is_incompressible(entries: &[Entry], body_bytes: usize) -> bool {
+pub(super) fn is_incompressible(entries: &EntryList, body_bytes: usize) -> bool {
     let value_bytes: usize = entries.iter().map(|entry| entry.value.len()).sum();
     // zstd saves up to half of the IDs, counters and keys between random values.
     let gain_max = body_bytes.saturating_sub(value_bytes) / 2;
@@ -42,14 +44,14 @@ pub(super) fn is_incompressible(entries: &[Entry], body_bytes: usize) -> bool {
 }
 
 /// Whether sampled bytes collide about as rarely as random ones. Text and structured records collide more.
-fn looks_random(entries: &[Entry], value_bytes: usize) -> bool {
+fn looks_random(entries: &EntryList, value_bytes: usize) -> bool {
     let samples = value_bytes.min(SAMPLES);
     let mut counts = [0u16; 256];
     let mut equal_pairs = 0;
     let mut sample = 0;
     let mut start = 0;
 
-    for Entry { value, .. } in entries {
+    for Entry { value, .. } in entries.iter() {
         while sample < samples
             && let Some(&byte) = value.get(position(sample, value_bytes) - start)
         {
@@ -87,9 +89,9 @@ mod tests {
     use crate::wire::{Body, IdEncoding};
 
     /// Returns writes by `count` nodes and their encoding. Values are random bytes mapped through `shape`.
-    fn batch(count: u32, value_bytes: usize, shape: fn(u8) -> u8) -> (Vec<Entry>, Vec<u8>) {
+    fn batch(count: u32, value_bytes: usize, shape: fn(u8) -> u8) -> (EntryList, Vec<u8>) {
         let mut random = seeded_rng(u64::from(count));
-        let entries: Vec<Entry> = (0..count)
+        let entries: EntryList = (0..count)
             .map(|writer| {
                 let mut value = vec![0; value_bytes];
                 random.fill_bytes(&mut value);

@@ -225,9 +225,9 @@ fn the_length_of_a_state_with_few_changed_logs_is_exact() {
 #[test]
 fn single_write_estimates_are_unbiased() {
     let bodies: [fn(Entry) -> Body; 3] = [
-        |entry| Body::Delta { complete: false, entries: vec![entry] },
-        |entry| Body::Rumors(vec![entry]),
-        |entry| Body::SparseWrites { after: entry.dot.counter - 1, entries: vec![entry] },
+        |entry| Body::Delta { complete: false, entries: vec![entry].into() },
+        |entry| Body::Rumors(vec![entry].into()),
+        |entry| Body::SparseWrites { after: entry.dot.counter - 1, entries: vec![entry].into() },
     ];
 
     let random = &mut seeded_rng(4);

@@ -39,7 +39,7 @@ pub(super) fn body(kind: u8, mut reader: Reader<'_>) -> Result<Body, DecodeError
             updates: updates(&mut reader)?,
         },
         kind::NACK => Body::Nack { seq: seq(&mut reader)? },
-        kind::UPDATES => Body::Updates(updates(&mut reader)?),
+        kind::UPDATES => Body::Updates(updates(&mut reader)?.into()),
         kind::HELLO => {
             let initial_members_hash = u64::from_le_bytes(reader.array()?);
             let members_hash = u64::from_le_bytes(reader.array()?);
@@ -63,12 +63,14 @@ pub(super) fn body(kind: u8, mut reader: Reader<'_>) -> Result<Body, DecodeError
             let number = reader.varint()?;
             let first = u32::try_from(number >> 1).map_err(|_| DecodeError::Range)?;
             let dense = member_states(&mut reader)?;
-            Body::Members { first, more: number & 1 == 1, dense, updates: updates(&mut reader)? }
+            Body::Members { first, more: number & 1 == 1, dense, updates: updates(&mut reader)?.into() }
         }
         kind::DIGEST_REQUEST => Body::DigestRequest,
         kind::DIGEST => Body::Digest(digest(&mut reader)?),
-        kind::DELTA => Body::Delta { complete: reader.varint()? & 1 == 1, entries: entries(&mut reader)? },
-        kind::RUMORS => Body::Rumors(entries(&mut reader)?),
+        kind::DELTA => {
+            Body::Delta { complete: reader.varint()? & 1 == 1, entries: entries(&mut reader)?.into() }
+        }
+        kind::RUMORS => Body::Rumors(entries(&mut reader)?.into()),
         kind::IHAVE => Body::IHave(dots(&mut reader)?),
         kind::GRAFT => Body::Graft,
         kind::PRUNE => Body::Prune,
@@ -83,7 +85,9 @@ pub(super) fn body(kind: u8, mut reader: Reader<'_>) -> Result<Body, DecodeError
         kind::GAP_REQUEST => Body::GapRequest(reconcile::items(&mut reader)?),
         kind::INVENTORY => Body::Inventory { is_reply: reader.varint()? & 1 == 1, dots: dots(&mut reader)? },
         kind::VERSIONS => Body::Versions(digest(&mut reader)?),
-        kind::SPARSE_WRITES => Body::SparseWrites { after: reader.varint()?, entries: entries(&mut reader)? },
+        kind::SPARSE_WRITES => {
+            Body::SparseWrites { after: reader.varint()?, entries: entries(&mut reader)?.into() }
+        }
         kind::FLOW_ACK_REQUEST => Body::FlowAckRequest,
         kind::FLOW_ACK => Body::FlowAck { arrived_at_us: u32::from_le_bytes(reader.array()?) },
         kind::SYNC_REQUEST => Body::SyncRequest,

@@ -32,7 +32,7 @@ const PAGE_SLOTS: usize = 1 << 14;
 type PageSlot = [Option<(u64, MessageSizes)>; 4];
 
 thread_local! {
-    /// Page sizes, keyed by a hash of the contents and ID encoding.
+    /// The sizes of pages and large batches, keyed by a hash of the contents and ID encoding.
     static PAGES: RefCell<Vec<PageSlot>> = const { RefCell::new(Vec::new()) };
     static SCRATCH: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) };
     static SAVED: RefCell<Vec<Option<SavedBytes>>> = const { RefCell::new(Vec::new()) };
@@ -79,7 +79,7 @@ pub(super) fn compressible(message: &Message) -> Option<Compressible> {
 fn single_write(body: &Body) -> Option<&Entry> {
     match body {
         Body::Delta { entries, .. } | Body::Rumors(entries) | Body::SparseWrites { entries, .. } => {
-            entries.first().filter(|_| entries.len() == 1)
+            entries.single()
         }
         _ => None,
     }
@@ -91,6 +91,11 @@ impl Body {
     pub(crate) fn bytes(&self, id_encoding: IdEncoding) -> usize {
         if let Body::FullState(part) = self {
             return part.bytes(id_encoding);
+        }
+        if let Body::Delta { complete, entries } = self
+            && entries.has_parts()
+        {
+            return varint_len(u64::from(*complete)) + entries.bytes(id_encoding);
         }
         if let Body::Digest(Digest { first, end, versions }) | Body::Versions(Digest { first, end, versions }) =
             self
@@ -108,6 +113,12 @@ fn compressed_bytes(message: &Message, payload: usize) -> usize {
     } else if let Body::FullState(page) = &message.body {
         let bytes = payload as f64 * estimated_ratio(page, message);
         (bytes.round() as usize).clamp(1, payload)
+    } else if let Body::Delta { complete, entries } = &message.body
+        && let Some(content_hash) = entries.content_hash()
+    {
+        // Nodes that join at the same time get the same batches.
+        let content_hash = mix2(content_hash, u64::from(*complete));
+        cached_sizes(content_hash, message, || measure_by_encoding(message)).compressed
     } else {
         measure_by_encoding(message).compressed
     }
@@ -146,6 +157,11 @@ fn boot_ratio(page: &StatePage, like: &Message) -> f64 {
 /// Returns a page's exact sizes if it is encoded `like` this message.
 fn page_sizes(page: &StatePage, like: &Message) -> MessageSizes {
     let Some(content_hash) = page.content_hash() else { return encode_page(page, like) };
+    cached_sizes(content_hash, like, || encode_page(page, like))
+}
+
+/// Returns the sizes of some writes if they are encoded `like` this message, and only calls `measure` for new ones.
+fn cached_sizes(content_hash: u64, like: &Message, measure: impl FnOnce() -> MessageSizes) -> MessageSizes {
     let content_hash = content_hash ^ dictionary_hash(like);
     let key = match like.id_encoding {
         IdEncoding::FullId => content_hash,
@@ -159,7 +175,7 @@ fn page_sizes(page: &StatePage, like: &Message) -> MessageSizes {
             return sizes;
         }
 
-        let sizes = encode_page(page, like);
+        let sizes = measure();
         slot.rotate_right(1);
         slot[0] = Some((key, sizes));
         sizes
@@ -199,7 +215,7 @@ fn saved_bytes(entry: &Entry, like: &Message) -> usize {
                 known.bytes
             }
             _ => {
-                let body = Body::Delta { complete: true, entries: vec![entry.clone()] };
+                let body = Body::Delta { complete: true, entries: vec![entry.clone()].into() };
                 let sizes = measure_by_encoding(&Message { id_encoding, ..with_body(like, body) });
                 let bytes = sizes.payload - sizes.compressed;
                 cache[slot] = Some(SavedBytes { entry: entry.clone(), id_encoding, dictionary_hash, bytes });
@@ -309,18 +325,19 @@ mod tests {
                 target: NodeId(target),
                 updates
             }),
-            updates().prop_map(Body::Updates),
+            updates().prop_map(|updates| Body::Updates(updates.into())),
             hello.prop_map(Body::Hello),
             (any::<u32>(), states, updates()).prop_map(|(first, dense, updates)| Body::Members {
                 more: first % 2 == 1,
                 first,
                 dense,
-                updates
+                updates: updates.into()
             }),
             Just(Body::DigestRequest),
             digest.prop_map(Body::Digest),
             versions,
-            (any::<bool>(), entries()).prop_map(|(complete, entries)| Body::Delta { complete, entries }),
+            (any::<bool>(), entries())
+                .prop_map(|(complete, entries)| Body::Delta { complete, entries: entries.into() }),
             entries().prop_map(|entries| Body::FullState(entries.into())),
         ]
     }
@@ -359,7 +376,7 @@ mod tests {
             let entry =
                 Entry { dot, key: Arc::from("k3"), value: value.into(), metadata: WriteMetadata::default() };
             for id_encoding in [IdEncoding::FullId, IdEncoding::Indexed(100_000)] {
-                let body = Body::Delta { complete: true, entries: vec![entry.clone()] };
+                let body = Body::Delta { complete: true, entries: vec![entry.clone()].into() };
                 let message = Message { id_encoding, compression: Compression::Zstd, body };
                 prop_assert_eq!(message.sizes(), message.encode(&mut Vec::new()));
             }

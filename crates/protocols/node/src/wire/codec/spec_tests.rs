@@ -84,13 +84,16 @@ fn spec_examples_match_the_encoder() {
         Body::Ping { seq: 7, is_retry: true, checksum, updates: Vec::new() },
         Body::Ack { seq: 7, updates: Vec::new() },
         Body::PingRequest { seq: 1, target: NodeId(2), updates: Vec::new() },
-        Body::Updates(vec![Update::new(NodeId(3), alive)]),
-        Body::Updates(vec![Update {
-            accuser: Some(NodeId(1)),
-            address: Some(([10, 0, 0, 9], 7946).into()),
-            age_ms: 0,
-            ..Update::new(NodeId(3), alive.with(Status::Suspect))
-        }]),
+        Body::Updates([Update::new(NodeId(3), alive)].into()),
+        Body::Updates(
+            vec![Update {
+                accuser: Some(NodeId(1)),
+                address: Some(([10, 0, 0, 9], 7946).into()),
+                age_ms: 0,
+                ..Update::new(NodeId(3), alive.with(Status::Suspect))
+            }]
+            .into(),
+        ),
         Body::Hello(Hello {
             is_reply: true,
             joining: false,
@@ -104,18 +107,21 @@ fn spec_examples_match_the_encoder() {
             first: 5,
             more: false,
             dense: vec![alive, alive.with(Status::Suspect)],
-            updates: Vec::new(),
+            updates: [].into(),
         },
         Body::DigestRequest,
         Body::Digest(Digest { first: 2, end: u32::MAX, versions: versions.into() }),
-        Body::Delta { complete: true, entries: vec![entry(1)] },
+        Body::Delta { complete: true, entries: vec![entry(1)].into() },
         Body::FullState(vec![entry(1)].into()),
-        Body::Rumors(vec![entry(9)]),
-        Body::Rumors(vec![Entry {
-            value: Arc::from([]),
-            metadata: WriteMetadata::new(true, vec![Dot { writer: NodeId(2), counter: 4 }]),
-            ..entry(9)
-        }]),
+        Body::Rumors(vec![entry(9)].into()),
+        Body::Rumors(
+            vec![Entry {
+                value: Arc::from([]),
+                metadata: WriteMetadata::new(true, vec![Dot { writer: NodeId(2), counter: 4 }]),
+                ..entry(9)
+            }]
+            .into(),
+        ),
         Body::Nack { seq: 1 },
         Body::IWant { eager: true, after: vec![(NodeId(2), 8), (NodeId(40), 1)] },
         Body::IHave(vec![dot(9), dot(10)]),
@@ -149,7 +155,7 @@ fn spec_examples_match_the_encoder() {
         Body::Wave(Wave { epoch: 7, root: NodeId(1), distance: 3, offers_child_slot: true }),
         Body::MemberIndex { member_set_hash: 300, indexed_count: 9, is_reply: true },
         Body::Versions(Digest { first: 0, end: 9, versions: vec![(NodeId(2), 8)].into() }),
-        Body::SparseWrites { after: 6, entries: vec![entry(9)] },
+        Body::SparseWrites { after: 6, entries: vec![entry(9)].into() },
         Body::FlowAckRequest,
         Body::SyncRequest,
         Body::ChangedVersions([3, 4, 5, 9].map(|writer| Dot { writer: NodeId(writer), counter: 8 }).to_vec()),
@@ -257,9 +263,12 @@ fn minimal_peer_messages_match_the_encoder() {
 
     let steps = [
         ("join", Body::Hello(hello)),
-        ("introduce yourself", Body::Members { first: 0, more: false, dense: Vec::new(), updates }),
-        (r#"set "color" to "blue""#, Body::Delta { complete: false, entries: vec![first_write(id)] }),
-        ("leave", Body::Updates(vec![Update::new(id, alive.with(Status::Left))])),
+        (
+            "introduce yourself",
+            Body::Members { first: 0, more: false, dense: Vec::new(), updates: updates.into() },
+        ),
+        (r#"set "color" to "blue""#, Body::Delta { complete: false, entries: vec![first_write(id)].into() }),
+        ("leave", Body::Updates([Update::new(id, alive.with(Status::Left))].into())),
     ];
     for (label, body) in steps {
         let mut bytes = Vec::new();
@@ -285,7 +294,10 @@ fn the_vectors_for_dictionaries_and_patches_decode() {
     };
     let delta =
         Message::decode_with(&bytes(vector("complete DELTA")), &Compression::Dictionary(dictionary.into()));
-    assert_eq!(delta.expect("valid").body, Body::Delta { complete: true, entries: vec![base.clone()] });
+    assert_eq!(
+        delta.expect("valid").body,
+        Body::Delta { complete: true, entries: vec![base.clone()].into() }
+    );
 
     let patched = patch::decode(&base, &bytes(vector("patch that")));
     assert_eq!(patched.as_deref(), Some(value.replace("40", "75").as_bytes()));

@@ -2,9 +2,12 @@
 
 use rumormill_protocol::{Dot, Entry, NodeId, Sink, Status, put_address, put_bytes, put_varint};
 
-use crate::wire::{
-    Body, Digest, IdEncoding, StateChecksum, Update, encode_writer_ranges, id_encoding::key_header,
-    writer_ranges,
+use crate::{
+    EntryList,
+    wire::{
+        Body, Digest, IdEncoding, StateChecksum, Update, UpdateList, encode_writer_ranges,
+        id_encoding::key_header, writer_ranges,
+    },
 };
 
 pub(super) struct Writer<'a, S> {
@@ -31,7 +34,7 @@ impl<S: Sink> Writer<'_, S> {
                 self.put_updates(updates);
             }
             Body::Nack { seq } => self.put_number(u64::from(*seq)),
-            Body::Updates(updates) => self.put_updates(updates),
+            Body::Updates(updates) => self.put_update_list(updates),
             Body::Hello(hello) => {
                 for hash in [hello.initial_members_hash, hello.members_hash, hello.state_hash] {
                     self.out.put(&hash.to_le_bytes());
@@ -52,7 +55,7 @@ impl<S: Sink> Writer<'_, S> {
                 } else {
                     states.for_each(|state| self.put_number(state.into()));
                 }
-                self.put_updates(updates);
+                self.put_update_list(updates);
             }
             Body::MemberIndex { member_set_hash, indexed_count, is_reply } => {
                 self.out.put(&member_set_hash.to_le_bytes());
@@ -135,19 +138,31 @@ impl<S: Sink> Writer<'_, S> {
     /// Encodes the updates, which fill the rest of the message.
     fn put_updates(&mut self, updates: &[Update]) {
         for update in updates {
-            self.put_member_id(update.member);
-            let flags = (u64::from(update.accuser.is_some()) << 1) | u64::from(update.address.is_some());
-            self.put_number((u64::from(update.state.to_wire()) << 2) | flags);
+            self.put_update(update);
+        }
+    }
 
-            if let Some(accuser) = update.accuser {
-                self.put_member_id(accuser);
-            }
-            if let Some(address) = update.address {
-                put_address(self.out, address);
-            }
-            if update.state.status() == Status::Left {
-                self.put_number(u64::from(update.age_ms));
-            }
+    fn put_update_list(&mut self, updates: &UpdateList) {
+        updates.for_each(
+            #[inline(always)]
+            |update| self.put_update(update),
+        );
+    }
+
+    #[inline(always)]
+    fn put_update(&mut self, update: &Update) {
+        self.put_member_id(update.member);
+        let flags = (u64::from(update.accuser.is_some()) << 1) | u64::from(update.address.is_some());
+        self.put_number((u64::from(update.state.to_wire()) << 2) | flags);
+
+        if let Some(accuser) = update.accuser {
+            self.put_member_id(accuser);
+        }
+        if let Some(address) = update.address {
+            put_address(self.out, address);
+        }
+        if update.state.status() == Status::Left {
+            self.put_number(u64::from(update.age_ms));
         }
     }
 
@@ -180,9 +195,9 @@ impl<S: Sink> Writer<'_, S> {
     }
 
     /// Encodes writes into the rest of the message. Consecutive writes by the same writer share one ID.
-    fn put_entries(&mut self, entries: &[Entry]) {
-        for run in entries.chunk_by(|previous, next| previous.dot.writer == next.dot.writer) {
-            self.put_run(run);
+    fn put_entries(&mut self, entries: &EntryList) {
+        for run in entries.runs() {
+            self.put_run(run.entries);
         }
     }
 
