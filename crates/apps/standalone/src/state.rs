@@ -75,16 +75,13 @@ pub(crate) fn member(node: &QuicNode, id: NodeId, status: Status) -> Option<Memb
 }
 
 pub(crate) fn members(node: &QuicNode) -> Vec<Member> {
-    let ids = (0..=u16::MAX).map(|id| NodeId(id.into()));
+    let ids = (0..node.view().id_limit().0).map(NodeId);
     ids.filter_map(|id| member(node, id, node.view().status(id))).collect()
 }
 
 /// Returns the event for a write, unless it is internal or has been superseded.
 pub(crate) fn change(node: &QuicNode, dot: Dot) -> Option<Event> {
-    let state = node.view().stored_state()?;
-    let (_, log) = state.logs.iter().find(|(writer, _)| *writer == dot.writer)?;
-    let index = log.binary_search_by_key(&dot, |entry| entry.dot).ok()?;
-    let key = Some(log[index].key.clone()).filter(|key| !key.is_empty())?;
+    let key = node.view().written_key(dot)?;
     Some(Event::Changed { node: dot.writer.0.try_into().ok()?, key })
 }
 
@@ -101,5 +98,5 @@ pub(crate) fn entries(node: &QuicNode) -> Vec<KeyValue> {
 
 /// Whether an entry is neither a tombstone nor a compaction marker.
 fn has_value(entry: &Entry) -> bool {
-    !entry.key.is_empty() && !entry.metadata.deletes()
+    !Entry::is_internal_key(&entry.key) && !entry.metadata.deletes()
 }

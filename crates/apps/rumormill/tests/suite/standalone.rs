@@ -165,6 +165,23 @@ fn writes_arrive_after_restarts_with_and_without_the_data_directory() {
     }
 }
 
+/// So many deletes make the node write a compaction marker, which has a key of its own after a restart.
+#[test]
+fn a_restarted_node_lists_only_the_keys_of_its_user() {
+    let dir = tempdir().expect("a directory");
+    let seed = Process::start(dir.path(), 1, "--new-cluster");
+    drop(Process::join(dir.path(), 2, &seed).ready());
+    let node = Process::join(dir.path(), 2, &seed).ready();
+
+    assert_eq!(node.request("PUT", "/kv/kept", "value").0, 204);
+    for key in 0..200 {
+        assert_eq!(node.request("PUT", &format!("/kv/{key}"), "value").0, 204);
+        assert_eq!(node.request("DELETE", &format!("/kv/{key}"), "").0, 204);
+    }
+    assert_eq!(node.list("/kv"), [json!({ "node": 2, "key": "kept", "value": "value" })]);
+    assert!(node.request("GET", "/metrics", "").1.contains("\nrumormill_node_keys 1\n"));
+}
+
 #[test]
 fn a_seed_that_has_lost_its_members_does_not_make_a_node_reuse_its_generation() {
     let dir = tempdir().expect("a directory");
