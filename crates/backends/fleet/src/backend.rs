@@ -73,7 +73,7 @@ impl Fleet {
     }
 
     /// Checks that this process can record the reports of all hosts.
-    fn check_recording(&self, Variant { case, may_overload, .. }: &Variant) -> Result<(), Error> {
+    fn check_recording(&self, Variant { name, case, may_overload, .. }: &Variant) -> Result<(), Error> {
         if self.host.force {
             return Ok(());
         }
@@ -87,11 +87,13 @@ impl Fleet {
             .hint("lower `--nodes`, or pass `--force` to run anyway"));
         }
         if !may_overload && case.peak_writes_per_second() > recordable {
-            let rate = format::writes_per_second(recordable);
+            // Rounding must not name a rate that is refused too.
+            let rate = format::writes_per_second(0.995 * recordable);
+            let agents = format::pluralize(self.launcher.agents() as u64, "agent", "agents");
             return Err(Error::input(format!(
-                "the coordinator can record at most about {rate} with {nodes} nodes"
+                "the coordinator can record at most about {rate} for {name} with {nodes} nodes on {agents}"
             ))
-            .hint("lower `--rate`, or pass `--force` to run anyway"));
+            .hint("lower `--rate`, use fewer hosts, or pass `--force` to run anyway"));
         }
         Ok(())
     }

@@ -27,7 +27,9 @@ const JOIN_CONNECTION_SETS: f64 = 2.0;
 
 /// Additional memory of a simulated node in a cluster with writes.
 const WRITING_BYTES: f64 = 7e3;
-/// The same with faults or churn, after which nodes replace their neighbors and catch up.
+/// What the crash round adds to that.
+const CRASH_ROUND_BYTES: f64 = 12e3;
+/// Additional memory with faults or churn, after which nodes replace their neighbors and catch up.
 const RECOVERING_BYTES: f64 = 35e3;
 /// What it adds if one of its neighbors fails or joins, mostly for the streams to unreachable peers. With packets,
 /// it also holds this many more sets of connections.
@@ -177,9 +179,10 @@ fn node_bytes(case: &Case, footprint: &Footprint, turnover: &Turnover, nodes: us
             footprint.node_bytes
         };
         let writing = if case.has_writes() { WRITING_BYTES } else { 0.0 };
+        let crash_round = if case.phases.crash_round { CRASH_ROUND_BYTES } else { 0.0 };
         return idle
             + disturbed * DISTURBED_BYTES
-            + if case.is_stable() { writing } else { RECOVERING_BYTES };
+            + if case.is_stable() { writing + crash_round } else { RECOVERING_BYTES };
     }
 
     let warm_nodes = if case.cluster.boot == Boot::Join { 0 } else { case.cluster.nodes };

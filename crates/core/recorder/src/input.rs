@@ -78,6 +78,8 @@ pub struct RunOutcome {
     pub boot: BootResult,
     /// How far the run got.
     pub ending: Ending,
+    /// Whether the run stopped waiting for its writes because the cluster was falling apart.
+    pub has_collapsed: bool,
     /// The last snapshot. Its time is the end of the run.
     pub snapshot: TimedSnapshot,
     /// What the nodes report, as of the end of the run.

@@ -61,6 +61,7 @@ const RULES: &[Rule] = &[
 const MISSING_DATA: &[Rule] = &[
     completeness::interrupted,
     completeness::incomplete_boot,
+    completeness::collapsed,
     |facts| facts.outcome.boot.preload_problem.clone(),
     completeness::lost_nodes,
     completeness::nothing_measured,

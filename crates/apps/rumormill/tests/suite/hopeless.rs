@@ -21,7 +21,7 @@ fn series(dir: &Path) -> String {
 fn a_failed_boot_says_so_and_waits_for_nothing() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let (page, run) = page_and_run(dir.path(), &format!("{POOR_LINKS} -n 12 --set network.rate=4kbit"), 3);
-    assert!(page.contains("The boot failed: only") && run.verdict.has("failed-boot"), "{page}");
+    assert!(page.contains("The boot failed: 12 of 12") && run.verdict.has("failed-boot"), "{page}");
 
     // The measured phase takes 35 s, and the cool-down a minute.
     let series = series(dir.path());
@@ -32,7 +32,10 @@ fn a_failed_boot_says_so_and_waits_for_nothing() {
 #[ignore = "slow: simulates the packets of 100 nodes for minutes"]
 fn the_drain_stops_when_the_cluster_falls_apart() {
     let dir = tempfile::tempdir().expect("a temporary directory");
-    let (page, _) = page_and_run(dir.path(), &format!("{POOR_LINKS} --set network.rate=32kbit"), 0);
-    assert!(page.contains("can't keep up"), "{page}");
+    let (page, run) = page_and_run(dir.path(), &format!("{POOR_LINKS} --set network.rate=32kbit"), 0);
+    assert!(
+        page.contains("can't keep up") && page.contains("falling apart") && run.verdict.has("collapsed"),
+        "{page}"
+    );
     assert!(cooled_down_seconds(&series(dir.path())) < 900.0);
 }

@@ -48,7 +48,8 @@ fn the_estimate_covers_large_states() {
     for (preset, nodes, keys, value_bytes, measured) in [
         ("idle", 10, 65_536, 128, 243.0),
         ("writes", 100, 1_000, 128, 123.0),
-        ("join", 50, 600, 128, 280.0),
+        ("join", 50, 600, 128, 229.0),
+        ("restart", 160, 391, 128, 687.0),
         ("new-node", 10, 7_812, 128, 147.0),
         ("new-node", 80, 2_000, 128, 215.0),
         ("new-node", 20, 500, 8_000, 427.0),
@@ -82,14 +83,21 @@ fn the_estimate_covers_faults_of_many_nodes() {
 
 /// Peak memory of `run --on sim --preset NAME`, in MB.
 #[test]
-fn the_estimate_covers_the_presets_with_faults() {
+fn the_estimate_covers_the_presets() {
     for (preset, nodes, fidelity, measured) in [
         ("partition", 1_300, "quic", 892.0),
         ("partition", 3_000, "message", 1_187.0),
         ("join", 3_000, "message", 460.0),
         ("join-storm", 1_300, "message", 579.0),
         ("join-storm", 10_000, "message", 9_987.0),
+        ("join", 10_000, "message", 3_480.0),
         ("crash", 10_000, "message", 2_109.0),
+        ("writes", 10_000, "message", 619.0),
+        ("gate", 10_000, "message", 606.0),
+        ("churn", 10_000, "message", 669.0),
+        ("versions", 10_000, "message", 1_986.0),
+        ("new-node", 10_000, "message", 1_788.0),
+        ("outage", 10_000, "message", 1_947.0),
         ("restart", 1_300, "message", 388.0),
         ("restart", 10_000, "message", 4_965.0),
         ("rolling-restart", 1_300, "message", 517.0),

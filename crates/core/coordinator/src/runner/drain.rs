@@ -30,7 +30,7 @@ impl Runner<'_, '_> {
 
         let collapsed_fraction = COLLAPSED_FRACTION.max(2.0 * self.recorder.false_positive_fraction());
         let mut intact_at = self.cluster.now();
-        while self.cluster.now() < end.min(intact_at + COLLAPSE_TIME) {
+        while self.cluster.now() < end {
             let now = self.cluster.now();
             if self.recorder.false_positive_fraction() < collapsed_fraction {
                 intact_at = now;
@@ -40,6 +40,10 @@ impl Runner<'_, '_> {
                 if !self.recorder.may_still_converge(now, &state) {
                     break;
                 }
+            }
+            if now.since(intact_at) >= COLLAPSE_TIME {
+                self.has_collapsed = true;
+                break;
             }
             self.advance((now + CONSISTENCY_CHECK_INTERVAL).min(end))?;
         }

@@ -19,6 +19,16 @@ pub(super) fn interrupted(facts: &Facts<'_>) -> Option<Problem> {
     facts.end.is_interrupted.then(Problem::interrupted)
 }
 
+pub(super) fn collapsed(facts: &Facts<'_>) -> Option<Problem> {
+    problem_if!(
+        facts.outcome.has_collapsed,
+        Warning,
+        code::COLLAPSED,
+        "The cluster was falling apart after the writes had ended, so the run stopped waiting for them. Some may \
+         only be very late. To wait longer, raise phases.cool_down."
+    )
+}
+
 pub(super) fn incomplete_boot(Facts { run, end, outcome, .. }: &Facts<'_>) -> Option<Problem> {
     let nodes = end.case.cluster.nodes;
     let booted = outcome.boot.nodes_up_at(end.case, &end.traffic.before.snapshot);
@@ -33,8 +43,8 @@ pub(super) fn incomplete_boot(Facts { run, end, outcome, .. }: &Facts<'_>) -> Op
         measuring_began && booted < nodes as u64,
         Invalid,
         code::FAILED_BOOT,
-        "The boot failed: only {} of {} nodes had fully joined the cluster when measurement began. {advice}",
-        count(booted),
+        "The boot failed: {} of {} nodes still lacked members or connections when measurement began. {advice}",
+        count(nodes as u64 - booted),
         count(nodes as u64)
     )
 }

@@ -442,7 +442,7 @@ fn a_run_with_missing_data_is_invalid() {
         The run was interrupted, so the metrics cover only part of it.
           Let it finish if it has to pass a threshold or `diff`.
         [invalid failed-boot]
-        The boot failed: only 99 of 100 nodes had fully joined the cluster when measurement began.
+        The boot failed: 1 of 100 nodes still lacked members or connections when measurement began.
           If they are only slow, increase phases.warm_up.
         [invalid node-exited]
         1 of 100 nodes exited unexpectedly, so the metrics describe a smaller cluster.

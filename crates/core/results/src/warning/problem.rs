@@ -43,6 +43,8 @@ pub mod code {
     pub const SHORT_WARM_UP: &str = "short-warm-up";
     /// The measured phase began before all nodes were up.
     pub const FAILED_BOOT: &str = "failed-boot";
+    /// The run stopped waiting for its writes, because the cluster was falling apart.
+    pub const COLLAPSED: &str = "collapsed";
     /// The cluster had not recovered in time for the crash round.
     pub const NO_CRASH_ROUND: &str = "no-crash-round";
     /// Live nodes can't answer a probe in time.

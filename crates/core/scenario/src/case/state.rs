@@ -19,6 +19,9 @@ const MAX_WRITE_COPIES: f64 = 20.0;
 /// A joining node receives the state from several neighbors at once.
 const TRANSFER_COPIES: f64 = 5.0;
 
+/// Simulated nodes adopt the logs that they have received in full, so many joins keep no more copies than this.
+const MAX_SIMULATED_JOIN_COPIES: f64 = 30.0;
+
 impl Case {
     /// The size of the initial state, or the peak of a trace's. Zero for protocols that treat writes as events.
     pub fn stored_data(&self) -> StoredData {
@@ -68,6 +71,9 @@ impl Case {
         };
         let for_joins = match self.empty_starts() {
             0 => 0.0,
+            starts if self.mode().is_simulated() => {
+                (starts as f64 + TRANSFER_COPIES).min(MAX_SIMULATED_JOIN_COPIES)
+            }
             starts => starts as f64 + TRANSFER_COPIES,
         };
         (for_writes + for_joins).min(self.total_nodes() as f64)
