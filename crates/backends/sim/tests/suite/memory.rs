@@ -87,6 +87,7 @@ fn the_estimate_covers_the_presets() {
     for (preset, nodes, fidelity, measured) in [
         ("partition", 1_300, "quic", 892.0),
         ("partition", 3_000, "message", 1_187.0),
+        ("partition", 10_000, "message", 10_069.0),
         ("join", 3_000, "message", 460.0),
         ("join-storm", 1_300, "message", 579.0),
         ("join-storm", 10_000, "message", 9_987.0),
