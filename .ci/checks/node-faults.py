@@ -311,7 +311,6 @@ def emptypeer(lab):
 @case
 def allrestart(lab):
     lab.form()
-    lab.expected.clear()
     for node in lab.running():
         node.kill()
     for slot in lab.nodes:
@@ -341,7 +340,6 @@ def uparrow9(lab):
 @case
 def uparrowlate(lab):
     uparrow(lab, seconds=EXPIRE_SECONDS + 5)
-    lab.expected[1, "a"] = None
 
 
 @case
@@ -525,11 +523,41 @@ def baddirs(lab):
 
 
 @case
+def fulldisk(lab):
+    """A write that doesn't fit has no effect, even after a restart, and later ones succeed once there is room."""
+    directory = lab.home / "n3"
+    directory.mkdir()
+    sh(f"mount -t tmpfs -o size=8m none {directory}")
+    lab.form()
+    sh(f"cat /dev/zero >{directory}/filler || true")
+
+    for count in itertools.count():
+        value = os.urandom(30_000).hex()
+        status, body = lab[3].request("PUT", f"/kv/k{count}", value)
+        lab.expected[3, f"k{count}"] = value if status == 204 else None
+        if status != 204:
+            break
+    require(status == 507 and "no storage space" in body, f"expected 507, got {status}: {body}")
+    require(lab[3].request("PUT", "/kv/a", value)[0] == 507, "the disk should still be full")
+    lab.put(1, "b")
+    lab.settle()
+
+    (directory / "filler").unlink()
+    lab.put(3, "b", 60_000)
+    lab[3].kill()
+    lab.rejoin(3)
+    lab.settle()
+    sh(f"umount --lazy {directory}")
+
+
+@case
 def mismatch(lab):
-    """Nodes with different strategies still catch up when they join."""
     lab.form(1)
-    lab.join(2, [1], sync="delta")
-    lab.join(3, [1], sync="full")
+    for slot, sync in enumerate(["delta", "full", "merkle", "iblt", "digest", "rumor", "delta-push"], 2):
+        lab.join(slot, [1], sync=sync)
+    time.sleep(20)
+    for slot in lab.nodes:
+        lab.put(slot, "b")
 
 
 # Quotas and HTTP clients
@@ -631,12 +659,15 @@ def campaign(lab):
         fault = rng.choice(["kill", "kill", "wipe", "pause", "resume", "partition", "heal"])
         print(f"step {step}: {fault} {slot}", flush=True)
         if fault in ("kill", "wipe"):
-            excuse_last_copies(slot)
             # The guide makes no promise if a node skips generations twice without its peers knowing.
             if fault == "wipe" and slot not in wiped and len(wiped) < len(slots) - 1:
+                excuse_last_copies(slot)
                 wiped.add(slot)
                 lab.wipe(slot)
             else:
+                # A node that has lost its directory depends on its peers until it has adopted its keys.
+                if wiped:
+                    excuse_last_copies(slot)
                 lab[slot].kill()
             starts = lab.log(slot).count("serving HTTP")
             lab.launch(slot, slots)
@@ -662,14 +693,44 @@ def campaign(lab):
     print(f"checked {len(lab.expected)} keys; {len(excused)} writes may have lost their last copy")
 
 
+@case
+def durable(lab):
+    """With their directories intact, nodes keep every acknowledged write however they stop."""
+    rng, slots = random.Random(lab.args.seed), [1, 2, 3]
+    lab.form(len(slots))
+    for step in range(1, lab.args.steps + 1):
+        victims = rng.sample(slots, rng.choice([1, 1, 1, 1, 2, 2, 3]))
+        if rng.random() < 0.3:
+            cut(victims, set(slots) - set(victims))
+        for _ in range(rng.randrange(1, 30)):
+            rng.choice([lab.put, lab.put, lab.delete])(rng.choice(slots), f"k{rng.randrange(8)}")
+
+        stops = [rng.choice([Node.kill, Node.kill, Node.leave]) for _ in victims]
+        print(f"step {step}:", *(f"{stop.__name__} {slot}" for stop, slot in zip(stops, victims)), flush=True)
+        for stop, slot in zip(stops, victims):
+            stop(lab[slot])
+        time.sleep(EXPIRE_SECONDS + 1 if rng.random() < 0.04 else 0)
+        heal()
+        for slot in victims:
+            lab.launch(slot, slots)
+        lab.wait_for("all nodes to be ready", lambda: all(node.is_ready() for node in lab.running()))
+
+        for slot in slots:
+            own = {key: value for key, value in lab[slot].replica().items() if key[0] == slot}
+            expected = {key: value for key, value in lab.expected.items() if key[0] == slot and value}
+            require(own == expected, f"node {slot} has {own} instead of {expected}")
+        if step % 5 == 0:
+            lab.settle()
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     task = parser.add_mutually_exclusive_group(required=True)
     task.add_argument("case", nargs="?", choices=CASES)
     task.add_argument("--list", action="store_true", help="print the names of all cases")
     parser.add_argument("--sync", default="delta-tree")
-    parser.add_argument("--steps", type=int, default=200, help="length of the campaign")
-    parser.add_argument("--seed", type=int, default=1, help="seed of the campaign")
+    parser.add_argument("--steps", type=int, default=200, help="length of a campaign")
+    parser.add_argument("--seed", type=int, default=1, help="seed of a campaign")
     parser.add_argument("--unshared", action="store_true", help=argparse.SUPPRESS)
     args = parser.parse_args()
     if args.list:

@@ -107,6 +107,9 @@ fn report_spawn_failures() {
             output::print_error(&Error::no_thread("the operating system refused"));
             process::exit(exit_code::FAILED.into());
         }
-        previous_hook(info);
+        // redb panics on some damaged files, which `rumormill node` reports as such.
+        if !info.location().is_some_and(|location| location.file().contains("/redb-")) {
+            previous_hook(info);
+        }
     }));
 }

@@ -1,10 +1,10 @@
 //! The task that feeds packets, timers and requests to the sans-I/O node.
 
-use std::time::Duration;
+use std::{mem::take, time::Duration};
 
 use rumormill_net::{NodeGeneration, QuicNode};
-use rumormill_node::generation_of;
-use rumormill_protocol::{self as protocol, Command, Dot, Key, NodeId, RejectReason, Status, Time, Value};
+use rumormill_node::{counter_floor, generation_of};
+use rumormill_protocol::{self as protocol, Command, Dot, NodeId, RejectReason, Status, Time};
 use tokio::{
     select,
     sync::{broadcast, mpsc, watch},
@@ -12,11 +12,16 @@ use tokio::{
 };
 
 use crate::{
-    Error, Event, WriteError, guarded::WRITES_LOG, host::Host, join::Discovery, seeds::INCOMPATIBLE, state,
+    Error, Event, WriteError,
+    host::Host,
+    join::Discovery,
+    own_keys::{OwnKeys, Request, Write},
+    seeds::INCOMPATIBLE,
+    state,
 };
 
-/// Limit on the total size of a node's own values, which every peer holds in memory too.
-const MAX_OWN_VALUE_BYTES: usize = 8 << 20;
+/// The log target through which the `rumormill-node` recipe follows writes.
+const WRITES_LOG: &str = "rumormill_standalone::writes";
 
 /// How long after its last write a node puts off leaving, so that the write gets a few rounds to spread.
 const LEAVE_DRAIN: Duration = Duration::from_secs(3);
@@ -43,17 +48,18 @@ pub(crate) struct Driver {
     generation: u32,
     pub(crate) is_alone: watch::Sender<bool>,
     events: broadcast::Sender<Event>,
-    /// An upper bound on the size of our own values, which saves adding them up for every write.
-    own_bytes_bound: usize,
+    keys: OwnKeys,
+    /// Our version when the replica last agreed with `keys`, or `None` if it may not any more.
+    reconciled_version: Option<u64>,
     last_write_at: Time,
-    /// The next step of a graceful leave, and when it is due.
-    leaving: Option<(LeaveStep, Time)>,
+    /// The next step of a graceful leave.
+    leaving: Option<LeaveStep>,
 }
 
 #[derive(Clone, Copy)]
 enum LeaveStep {
     Announce,
-    Stop,
+    StopAt(Time),
 }
 
 impl Driver {
@@ -64,7 +70,8 @@ impl Driver {
             generation: 0,
             is_alone: watch::Sender::new(true),
             events,
-            own_bytes_bound: 0,
+            keys: OwnKeys::default(),
+            reconciled_version: None,
             last_write_at: Time::ZERO,
             leaving: None,
         }
@@ -72,7 +79,8 @@ impl Driver {
 
     /// Stores the generation that follows `last`, and then starts the node in it.
     pub(crate) fn begin_generation(&mut self, last: Option<u32>, may_start_alone: bool) -> Result<(), Error> {
-        let generation = self.host.data_dir.begin_generation(last)?;
+        let (generation, keys) = self.host.data_dir.begin_generation(last)?;
+        self.keys = keys;
         let now = self.host.clock.now();
         self.generation = generation;
         self.node = self.host.new_node(now, generation, may_start_alone);
@@ -85,34 +93,27 @@ impl Driver {
     /// Runs until the node has left or failed, or its last handle is dropped.
     pub(crate) async fn run(
         mut self,
+        calls: mpsc::Receiver<Call>,
+        discoveries: mpsc::Receiver<Discovery>,
+    ) -> Result<(), Error> {
+        let outcome = self.serve(calls, discoveries).await;
+        self.keys.close().await;
+        outcome
+    }
+
+    async fn serve(
+        &mut self,
         mut calls: mpsc::Receiver<Call>,
         mut discoveries: mpsc::Receiver<Discovery>,
     ) -> Result<(), Error> {
         let mut packet = Vec::new();
         let mut next_refusal_log = Time::ZERO;
         loop {
-            let wake_at = self.node.poll_timeout().into_iter().chain(self.leaving.map(|(_, at)| at)).min();
-            select! {
-                _ = self.host.socket.readable() => {}
-                () = self.host.clock.sleep_until(wake_at.unwrap_or_default()), if wake_at.is_some() => {}
-                call = calls.recv() => match call {
-                    Some(call) => call(&mut self),
-                    None => return Ok(()),
-                },
-                Some(discovery) = discoveries.recv(), if self.leaving.is_none() => match discovery {
-                    Discovery::Generation { last, is_founder } => self.begin_generation(last, is_founder)?,
-                    Discovery::Seeds(seeds) => self.command(Command::Join { seeds }),
-                },
-            }
-
             let now = self.host.clock.now();
-            match self.leaving {
-                Some((LeaveStep::Announce, at)) if at <= now => {
-                    self.node.handle_command(now, Command::Leave);
-                    self.leaving = Some((LeaveStep::Stop, now + LEAVE_LINGER));
-                }
-                Some((LeaveStep::Stop, at)) if at <= now => return Ok(()),
-                _ => {}
+            if self.leave_step_at().is_some_and(|at| at <= now) {
+                let Some(LeaveStep::Announce) = self.leaving else { return Ok(()) };
+                self.node.handle_command(now, Command::Leave);
+                self.leaving = Some(LeaveStep::StopAt(now + LEAVE_LINGER));
             }
 
             self.receive(now);
@@ -122,20 +123,41 @@ impl Driver {
                 tracing::warn!("refused a connection from {address}: {INCOMPATIBLE}");
                 next_refusal_log = now + REFUSAL_LOG_INTERVAL;
             }
-            if let Some(address) = self.host.guard.health.borrow().duplicate {
-                return Err(Error::DuplicateId(address));
-            }
             if self.node.poll_timeout().is_some_and(|at| at <= now) {
                 self.node.handle_timeout(now);
             }
-            self.transmit(now, &mut packet).await?;
-            while let Some(event) = self.node.poll_event() {
-                self.handle_event(event)?;
+            self.flush(now, &mut packet).await?;
+            if self.store_keys(now) {
+                self.flush(now, &mut packet).await?;
             }
 
             let is_alone = self.node.view().alive() <= 1;
             self.is_alone.send_if_modified(|was_alone| std::mem::replace(was_alone, is_alone) != is_alone);
             yield_now().await;
+
+            let wake_at = [self.node.poll_timeout(), self.leave_step_at(), self.keys.retry_at()];
+            let wake_at = wake_at.into_iter().flatten().min();
+            select! {
+                _ = self.host.socket.readable() => {}
+                () = self.host.clock.sleep_until(wake_at.unwrap_or_default()), if wake_at.is_some() => {}
+                committed = self.keys.committed() => {
+                    let mut keys = take(&mut self.keys);
+                    keys.finish_commit(self.host.clock.now(), committed, |write| self.publish(write).map(log_write));
+                    self.keys = keys;
+                }
+                call = calls.recv() => {
+                    let Some(call) = call else { return Ok(()) };
+                    call(self);
+                    // Writes that arrive together share a commit.
+                    for _ in 0..calls.len() {
+                        calls.try_recv().into_iter().for_each(|call| call(self));
+                    }
+                }
+                Some(discovery) = discoveries.recv(), if self.leaving.is_none() => match discovery {
+                    Discovery::Generation { last, is_founder } => self.begin_generation(last, is_founder)?,
+                    Discovery::Seeds(seeds) => self.command(Command::Join { seeds }),
+                },
+            }
         }
     }
 
@@ -150,44 +172,97 @@ impl Driver {
         }
     }
 
-    /// Writes a value, or deletes the key if there is none.
-    pub(crate) fn write(&mut self, key: Key, value: Option<Value>) -> Result<(), WriteError> {
-        self.health()?;
-        if let Some(value) = &value {
-            self.reserve(&key, value.len())?;
+    /// Queues a user's write for the next commit.
+    pub(crate) fn write(&mut self, request: Request) {
+        match self.health() {
+            Ok(()) => self.keys.enqueue(request),
+            Err(error) => request.answer(Err(error)),
         }
+    }
+
+    /// Brings the replica and the stored keys in line, and starts the next commit. Returns whether it has written to the
+    /// replica.
+    fn store_keys(&mut self, now: Time) -> bool {
+        // The protocol writes by itself when it learns that our keys have expired.
+        let version = self.node.view().version(self.host.me);
+        self.reconciled_version.take_if(|reconciled| *reconciled != version);
+
+        let health = *self.host.guard.health.borrow();
+        if !health.has_caught_up || self.keys.is_committing() {
+            return false;
+        }
+
+        let has_left = matches!(self.leaving, Some(LeaveStep::StopAt(_)));
+        let has_written = self.reconciled_version.is_none() && !has_left && self.reconcile();
+        let version = self.node.view().version(self.host.me);
+        self.keys.start_commit(now, version.max(counter_floor(self.generation)));
+
+        // The keys that we have adopted are on disk by now, unless it has failed.
+        if !health.is_ready && !self.keys.is_committing() {
+            self.host.guard.health.send_modify(|health| health.is_ready = true);
+            tracing::debug!(target: WRITES_LOG, "accepting writes");
+        }
+        has_written
+    }
+
+    /// Adopts our writes that only the replica has, and repeats those that it lacks. Returns whether it lacked any.
+    fn reconcile(&mut self) -> bool {
+        let lacking = self.keys.reconcile(state::writes_of(&self.node, self.host.me));
+        self.reconciled_version = Some(self.node.view().version(self.host.me));
+        if lacking.is_empty() {
+            return false;
+        }
+
+        tracing::info!(writes = lacking.len(), "restoring keys from the data directory");
+        let errors: Vec<WriteError> =
+            lacking.into_iter().filter_map(|write| self.publish(write).err()).collect();
+        if let Some(error) = errors.first() {
+            tracing::warn!("{} keys are only in the data directory for now, because {error}", errors.len());
+        }
+        true
+    }
+
+    /// Hands a stored write to the protocol.
+    fn publish(&mut self, (key, value): Write) -> Result<Dot, WriteError> {
         self.command(match value {
             Some(value) => Command::Put { request_id: 0, key, value },
             None => Command::Delete { request_id: 0, key },
         });
-
-        // A ready node has finished recovering, so it decides at once. `run` has drained all earlier events.
-        match self.node.poll_event() {
-            Some(protocol::Event::Rejected { rejection, .. }) => return Err(write_error(rejection)),
-            Some(protocol::Event::Wrote { dot, .. }) => log_write(dot),
-            _ => {}
-        }
         self.last_write_at = self.host.clock.now();
-        Ok(())
-    }
-
-    /// Checks that a new value for `key` fits the quota, or is no larger than the old one.
-    fn reserve(&mut self, key: &str, value_bytes: usize) -> Result<(), WriteError> {
-        let me = self.host.me;
-        if self.own_bytes_bound + value_bytes > MAX_OWN_VALUE_BYTES {
-            self.own_bytes_bound = self.node.view().stored_bytes(me).unwrap_or(0);
+        if let Some(version) = &mut self.reconciled_version {
+            *version = self.node.view().version(self.host.me);
         }
-        self.own_bytes_bound += value_bytes;
 
-        let bytes_to_free = self.own_bytes_bound.saturating_sub(MAX_OWN_VALUE_BYTES).min(value_bytes);
-        if bytes_to_free > 0 && self.node.view().value(me, key).is_none_or(|old| old.len() < bytes_to_free) {
-            return Err(WriteError::Full);
+        // A node that has caught up decides at once. `flush` has drained all earlier events.
+        match self.node.poll_event() {
+            Some(protocol::Event::Wrote { dot, .. }) => Ok(dot),
+            Some(protocol::Event::Rejected { rejection, .. }) => Err(write_error(rejection)),
+            other => unreachable!("a write has caused {other:?}"),
         }
-        Ok(())
     }
 
     pub(crate) fn leave(&mut self) {
-        self.leaving.get_or_insert((LeaveStep::Announce, self.last_write_at + LEAVE_DRAIN));
+        self.leaving.get_or_insert(LeaveStep::Announce);
+    }
+
+    /// When the next step of a leave is due. The writes that came before it finish first.
+    fn leave_step_at(&self) -> Option<Time> {
+        match self.leaving? {
+            LeaveStep::Announce => self.keys.is_idle().then(|| self.last_write_at + LEAVE_DRAIN),
+            LeaveStep::StopAt(at) => Some(at),
+        }
+    }
+
+    /// Sends all packets, and handles all events.
+    async fn flush(&mut self, now: Time, packet: &mut Vec<u8>) -> Result<(), Error> {
+        self.transmit(now, packet).await?;
+        if let Some(address) = self.host.guard.health.borrow().duplicate {
+            return Err(Error::DuplicateId(address));
+        }
+        while let Some(event) = self.node.poll_event() {
+            self.handle_event(event)?;
+        }
+        Ok(())
     }
 
     fn command(&mut self, command: Command) {
@@ -233,8 +308,7 @@ impl Driver {
                     if generation >= self.generation {
                         return Err(Error::GenerationReused(generation));
                     }
-                    // Make the next write count the recovered values.
-                    self.own_bytes_bound = MAX_OWN_VALUE_BYTES;
+                    self.reconciled_version = None;
                 }
                 log_write(dot);
                 if self.events.receiver_count() > 0

@@ -45,6 +45,12 @@ pub enum Error {
     /// The generation file has the wrong format.
     #[error("invalid generation file {0}")]
     InvalidGeneration(PathBuf),
+    /// The file with the node's own keys fails its checksums, or has the wrong format.
+    #[error("{0} is damaged")]
+    DamagedKeys(PathBuf),
+    /// That file was written by the node with this other ID.
+    #[error("{0} holds the keys of node {1}")]
+    ForeignKeys(PathBuf, u16),
     /// The node has no stored generation and no seeds to ask, and may not found a cluster.
     #[error("this node has no stored generation, and no seeds to ask for it")]
     UnknownGeneration,
@@ -102,4 +108,7 @@ pub enum WriteError {
     /// The node is leaving or has stopped.
     #[error("the node is shutting down")]
     Stopped,
+    /// The data directory can't store the write, usually because its disk is full.
+    #[error("failed to store the write in the data directory: {0}")]
+    Storage(io::ErrorKind),
 }

@@ -1,4 +1,4 @@
-//! The only durable state: the cluster key and the node's generation.
+//! The durable state: the cluster key, and a data directory with the node's generation and its own keys.
 
 use std::{
     fs::{self, File},
@@ -14,15 +14,22 @@ use rustix::{
 };
 use tempfile::NamedTempFile;
 
-use crate::Error;
+use crate::{
+    Error,
+    own_keys::{KeyFile, OwnKeys, Records},
+};
 
-/// Both files are a single short line, so anything longer is invalid.
+/// The cluster key and the generation are a single short line each, so anything longer is invalid.
 const MAX_READ_BYTES: u64 = 1024;
 
 /// A data directory, which stays locked until this is dropped.
 pub(crate) struct DataDir {
+    id: u16,
     /// Named after the ID, so that a directory that changes hands can't supply another node's generation.
     generation_file: PathBuf,
+    keys_file: PathBuf,
+    /// The keys of earlier generations, until the next one begins.
+    stored: Option<(KeyFile, Records)>,
     _lock: File,
 }
 
@@ -32,29 +39,69 @@ impl DataDir {
         let lock = fs::create_dir_all(path).and_then(|()| File::open(path)).map_err(failed())?;
 
         match flock(&lock, FlockOperation::NonBlockingLockExclusive) {
-            Ok(()) => Ok(Self { generation_file: path.join(format!("node-{id}.generation")), _lock: lock }),
+            Ok(()) => Ok(Self {
+                id,
+                generation_file: path.join(format!("node-{id}.generation")),
+                keys_file: path.join(format!("node-{id}.keys")),
+                stored: None,
+                _lock: lock,
+            }),
             Err(Errno::WOULDBLOCK) => Err(Error::Locked(path.to_owned())),
             Err(error) => Err(failed()(error.into())),
         }
     }
 
-    /// Returns the generation in which the node last ran, if it has run here before.
-    pub(crate) fn last_generation(&self) -> Result<Option<u32>, Error> {
+    /// Reads the directory. Returns the generation in which the node last ran, if it has run here before.
+    pub(crate) fn load(&mut self) -> Result<Option<u32>, Error> {
         let parsed = read(&self.generation_file)?.map(|text| text.parse()).transpose();
-        parsed.map_err(|_| Error::InvalidGeneration(self.generation_file.clone()))
+        let last = parsed.map_err(|_| Error::InvalidGeneration(self.generation_file.clone()))?;
+        let path = &self.keys_file;
+        if !fs::exists(path).map_err(Error::failed_to(format!("read {}", path.display())))? {
+            return Ok(last);
+        }
+
+        let mut file = KeyFile::at(path.clone());
+        let (generation, records) = file.load(self.id)?;
+        if last.is_none_or(|last| last <= generation) {
+            self.stored = Some((file, records));
+            return Ok(Some(generation));
+        }
+
+        // The node has run without this file, so its values could overwrite newer ones, or revive deleted keys.
+        let aside = path.with_extension(format!("keys.{generation}.stale"));
+        fs::rename(path, &aside).map_err(Error::failed_to(format!("rename {}", path.display())))?;
+        tracing::warn!(
+            "adopting this node's keys from its peers, because their file has missed a generation; it is now {}",
+            aside.display()
+        );
+        Ok(last)
     }
 
-    /// Durably stores the generation that follows `last`, and returns it.
-    pub(crate) fn begin_generation(&self, last: Option<u32>) -> Result<u32, Error> {
+    /// Durably stores the generation that follows `last`. Returns it, along with the stored keys.
+    pub(crate) fn begin_generation(&mut self, last: Option<u32>) -> Result<(u32, OwnKeys), Error> {
         let generation = last.map_or(0, |last| last.saturating_add(1));
         if MemberState::first_of_generation(generation).generation() != generation {
             return Err(Error::GenerationsExhausted);
         }
 
+        // The keys come first, so that a crash in between doesn't make them look stale.
+        let path = &self.keys_file;
+        let keys = match self.stored.take() {
+            Some((mut file, records)) => {
+                file.set_owner(self.id, generation).map(|()| OwnKeys::new(file, records))
+            }
+            None => write(path, |file| {
+                KeyFile::initialize(file.path(), self.id, generation)?;
+                Ok(file.persist(path)?)
+            })
+            .map(|()| OwnKeys::new(KeyFile::at(path.clone()), Records::default())),
+        };
+        let keys = keys.map_err(Error::failed_to(format!("write {}", path.display())))?;
+
         let path = &self.generation_file;
-        write(path, &generation.to_string(), |file| Ok(file.persist(path)?))
+        write(path, |file| Ok(with_line(file, &generation.to_string())?.persist(path)?))
             .map_err(Error::failed_to(format!("write {}", path.display())))?;
-        Ok(generation)
+        Ok((generation, keys))
     }
 }
 
@@ -66,7 +113,7 @@ pub(crate) fn create_key(path: &Path) -> io::Result<()> {
 
     let ClusterKey(bytes) = ClusterKey::generate().map_err(io::Error::other)?;
     let digits: String = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
-    match write(path, &digits, |file| Ok(file.persist_noclobber(path)?)) {
+    match write(path, |file| Ok(with_line(file, &digits)?.persist_noclobber(path)?)) {
         Err(error) if error.kind() == ErrorKind::AlreadyExists => Ok(()),
         written => written,
     }
@@ -94,18 +141,22 @@ fn read(path: &Path) -> Result<Option<String>, Error> {
     }
 }
 
-/// Writes a line atomically and durably, with mode 0600. `persist` moves the temporary file to `path`.
-fn write(path: &Path, line: &str, persist: impl FnOnce(NamedTempFile) -> io::Result<File>) -> io::Result<()> {
+/// Creates a file atomically and durably, with mode 0600. `persist` fills and syncs a temporary file, and moves it to
+/// `path`.
+fn write(path: &Path, persist: impl FnOnce(NamedTempFile) -> io::Result<File>) -> io::Result<()> {
     let mut directory = path::absolute(path)?;
     directory.pop();
     fs::create_dir_all(&directory)?;
     let opened = File::open(&directory)?;
 
-    let mut file = NamedTempFile::new_in(&directory)?;
+    persist(NamedTempFile::new_in(&directory)?)?;
+    opened.sync_all()
+}
+
+fn with_line(mut file: NamedTempFile, line: &str) -> io::Result<NamedTempFile> {
     writeln!(file, "{line}")?;
     file.as_file().sync_all()?;
-    persist(file)?;
-    opened.sync_all()
+    Ok(file)
 }
 
 pub(crate) fn read_dictionary(path: &Path) -> Result<Dictionary, Error> {

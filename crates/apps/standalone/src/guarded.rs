@@ -1,5 +1,5 @@
-//! The gossip protocol with the safeguards that only an operator needs: readiness and a check for duplicate
-//! IDs. They wrap the protocol, so benchmarks don't pay for them.
+//! The gossip protocol with the safeguards that only an operator needs: readiness, a check for duplicate
+//! IDs, and bridges to other sync strategies. They wrap the protocol, so benchmarks don't pay for them.
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -15,16 +15,16 @@ use rumormill_protocol::{
 use tokio::sync::watch;
 
 use crate::{
+    bridges::{Bridges, Fetch},
     readiness::{CatchUp, Ready},
     seeds::plain,
 };
 
-/// The log target through which the `rumormill-node` recipe follows writes.
-pub(crate) const WRITES_LOG: &str = "rumormill_standalone::writes";
-
 /// What the safeguards have concluded so far.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Health {
+    pub(crate) has_caught_up: bool,
+    /// Whether the driver has also restored the node's own keys.
     pub(crate) is_ready: bool,
     /// The address of another process with our ID and generation.
     pub(crate) duplicate: Option<SocketAddr>,
@@ -47,6 +47,7 @@ pub(crate) struct GuardedNode {
     catch_up: Option<CatchUp>,
     /// The last Hello to each connected peer that believes that we aren't ready.
     joining_hellos: BTreeMap<NodeId, Hello>,
+    bridges: Bridges,
     outputs: VecDeque<Output<Message>>,
 }
 
@@ -61,6 +62,7 @@ impl Protocol for GuardedNode {
             health: config.health.clone(),
             catch_up: Some(CatchUp::new(now, start.generation > 0, config.may_start_alone)),
             joining_hellos: BTreeMap::new(),
+            bridges: Bridges::new(&config.node),
             outputs: VecDeque::new(),
         };
         // A new cluster has no state to catch up with.
@@ -76,15 +78,18 @@ impl Protocol for GuardedNode {
 
     fn handle_message(&mut self, now: Time, from: NodeId, mut message: Message) {
         self.check_identity(from, &mut message.body);
-        let fetches =
+        let catches_up =
             self.catch_up.as_mut().is_some_and(|catch_up| catch_up.handle_message(now, from, &message.body));
+        let bridged = self.bridges.handle_message(now, from, &message.body);
         self.node.handle_message(now, from, message);
 
-        if fetches {
-            // The node answers with its inventory and its digest, which make the peer send what is missing.
-            for request in [Body::GapSketch(Vec::new()), Body::DigestRequest] {
-                self.node.handle_message(now, from, plain(request));
-            }
+        // The node answers these with its inventory and its digest, which make the peer send what is missing.
+        let fetch = if catches_up { Some(Fetch::AllWrites) } else { bridged };
+        if fetch == Some(Fetch::AllWrites) {
+            self.node.handle_message(now, from, plain(Body::GapSketch(Vec::new())));
+        }
+        if fetch.is_some() {
+            self.node.handle_message(now, from, plain(Body::DigestRequest));
         }
         self.check_readiness(now);
     }
@@ -96,11 +101,17 @@ impl Protocol for GuardedNode {
             catch_up.disconnect(now, peer);
             self.joining_hellos.remove(&peer);
         }
+        if event == ConnectionEvent::Down {
+            self.bridges.disconnect(peer);
+        }
         self.node.handle_connection_event(now, peer, event);
     }
 
     fn handle_timeout(&mut self, now: Time) {
         self.node.handle_timeout(now);
+        for peer in self.bridges.poll_round(now) {
+            self.outputs.push_back(send(peer, MessageCategory::Digest, Body::DigestRequest));
+        }
         self.check_readiness(now);
     }
 
@@ -147,7 +158,8 @@ impl Protocol for GuardedNode {
     }
 
     fn poll_timeout(&self) -> Option<Time> {
-        self.node.poll_timeout().into_iter().chain(self.catch_up.as_ref().and_then(CatchUp::deadline)).min()
+        let catch_up = self.catch_up.as_ref().and_then(CatchUp::deadline);
+        [self.node.poll_timeout(), catch_up, self.bridges.deadline()].into_iter().flatten().min()
     }
 
     fn view(&self) -> &dyn View {
@@ -169,8 +181,7 @@ impl GuardedNode {
 
     fn become_ready(&mut self) {
         self.catch_up = None;
-        self.health.send_modify(|health| health.is_ready = true);
-        tracing::debug!(target: WRITES_LOG, "accepting writes");
+        self.health.send_modify(|health| health.has_caught_up = true);
 
         for (peer, hello) in std::mem::take(&mut self.joining_hellos) {
             self.outputs.push_back(send(

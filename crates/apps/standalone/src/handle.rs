@@ -1,11 +1,11 @@
 //! The async handle to a running node.
 
-use std::net::SocketAddr;
+use std::{net::SocketAddr, sync::Arc};
 
 use rumormill_net::NodeGeneration;
 use rumormill_protocol::{Key, NodeId, RejectReason, Value, is_multi_writer};
 use tokio::{
-    sync::{broadcast, mpsc, oneshot, watch},
+    sync::{Semaphore, broadcast, mpsc, oneshot, watch},
     task::JoinSet,
 };
 
@@ -15,10 +15,12 @@ use crate::{
     guarded::Health,
     host::Host,
     join::Joiner,
+    own_keys::Request,
     state,
 };
 
 const MAX_QUEUED_CALLS: usize = 64;
+const MAX_QUEUED_WRITES: usize = 1024;
 const MAX_QUEUED_EVENTS: usize = 1024;
 
 /// A handle to a running node, which is cheap to clone.
@@ -29,6 +31,7 @@ const MAX_QUEUED_EVENTS: usize = 1024;
 pub struct Node {
     address: SocketAddr,
     calls: mpsc::Sender<Call>,
+    write_slots: Arc<Semaphore>,
     events: broadcast::WeakSender<Event>,
     health: watch::Receiver<Health>,
     outcome: watch::Receiver<Option<Result<(), Error>>>,
@@ -41,8 +44,8 @@ impl Node {
     /// # Errors
     /// Fails if the options are invalid, or if the address, key file or data directory can't be used.
     pub async fn start(options: Options) -> Result<Self, Error> {
-        let host = Host::open(&options).await?;
-        let last_generation = host.data_dir.last_generation()?;
+        let mut host = Host::open(&options).await?;
+        let last_generation = host.data_dir.load()?;
         if last_generation.is_none() && options.join.is_empty() && !options.new_cluster {
             return Err(Error::UnknownGeneration);
         }
@@ -74,7 +77,8 @@ impl Node {
             report_outcome.send_replace(Some(driver.run(call_queue, discovery_queue).await));
         });
 
-        Ok(Self { address, calls, events: events.downgrade(), health, outcome })
+        let write_slots = Arc::new(Semaphore::new(MAX_QUEUED_WRITES));
+        Ok(Self { address, calls, write_slots, events: events.downgrade(), health, outcome })
     }
 
     /// The address that this node advertises to its peers.
@@ -82,7 +86,8 @@ impl Node {
         self.address
     }
 
-    /// Waits until the node has copied the state of its ready seeds, after which it accepts writes.
+    /// Waits until the node has copied the state of its ready seeds and restored its own keys, after which it accepts
+    /// writes.
     ///
     /// So that a whole cluster can restart, a node that has its data directory also becomes ready if no ready
     /// peer answers for 10 s.
@@ -101,7 +106,8 @@ impl Node {
 
     /// Sets one of this node's keys.
     ///
-    /// Success means that the write is in local memory, so it is lost if the node stops before it spreads.
+    /// Success means that the write is in the data directory, and on its way to the other nodes. Concurrent writes share
+    /// one commit. A write may take effect even if its future is dropped.
     ///
     /// # Errors
     /// See [`WriteError`].
@@ -146,7 +152,7 @@ impl Node {
     }
 
     /// Tells the cluster that this node is leaving and stops it. That takes a second, plus up to three if
-    /// there are recent writes to spread. Peers drop the node's keys after `node.expire_after`.
+    /// there are recent writes to spread. Peers drop the node's keys after `node.expire_after`, until it returns.
     ///
     /// # Errors
     /// Returns the reason if the node had already failed.
@@ -174,7 +180,11 @@ impl Node {
             return Err(WriteError::InvalidKey);
         }
 
-        self.call(|driver| driver.write(key, value)).await.unwrap_or(Err(WriteError::Stopped))
+        let slot = Arc::clone(&self.write_slots).acquire_owned().await.map_err(|_| WriteError::Stopped)?;
+        let (reply, response) = oneshot::channel();
+        let request = Request { write: (key, value), reply, _slot: slot };
+        let _ = self.calls.send(Box::new(|driver| driver.write(request))).await;
+        response.await.unwrap_or(Err(WriteError::Stopped))
     }
 
     /// Runs `call` on the driver's task, unless the caller has given up by then.

@@ -2,7 +2,7 @@
 //!
 //! Start with [`Node`] and [`Options`]. This is a reference node rather than a production database: it
 //! assumes operator-assigned IDs, clocks within minutes of each other and trusted peers. Each node writes
-//! its own keys and can read everyone's.
+//! its own keys, which it keeps on disk, and can read everyone's.
 //!
 //! ```
 //! use rumormill_standalone::{Event, Node, NodeSettings, Options};
@@ -35,6 +35,7 @@
 //! # }
 //! ```
 
+mod bridges;
 mod driver;
 mod error;
 mod files;
@@ -43,6 +44,7 @@ mod handle;
 mod host;
 mod join;
 mod options;
+mod own_keys;
 mod readiness;
 mod seeds;
 mod state;

@@ -16,7 +16,7 @@ pub struct Options {
     pub listen: SocketAddr,
     /// The address that peers should dial. Defaults to the bound address, unless that is a wildcard.
     pub advertise: Option<SocketAddr>,
-    /// Where the node stores its generation. The directory is created if necessary, and locked.
+    /// Where the node stores its generation and its own keys. The directory is created if necessary, and locked.
     pub data_dir: PathBuf,
     /// The file with the cluster's secret key.
     pub key_file: PathBuf,
@@ -24,7 +24,7 @@ pub struct Options {
     pub new_cluster: bool,
     /// Seed nodes as `host:port`. A DNS name may resolve to several.
     pub join: Vec<String>,
-    /// The protocol's settings. All nodes must use the same sync strategy.
+    /// The protocol's settings. All nodes should use the same sync strategy.
     pub settings: NodeSettings,
     /// A file made by `zstd --train`, with which to compress values. All nodes must have the same one, or none.
     pub dictionary: Option<PathBuf>,

@@ -1,6 +1,6 @@
 //! Decides when a node has caught up with the cluster.
 //!
-//! State lives in memory, so a node that has just started is no substitute for any other until it has copied
+//! Replicas live in memory, so a node that has just started is no substitute for any other until it has copied
 //! the state of a *ready* peer. That peer may itself be behind after a partition, so the node also copies
 //! from every ready seed that it can reach. Nodes that aren't ready set the joining flag in their Hellos.
 

@@ -96,6 +96,13 @@ pub(crate) fn entries(node: &QuicNode) -> Vec<KeyValue> {
     entries
 }
 
+/// Returns the last write to each of `writer`'s keys, including deletes.
+pub(crate) fn writes_of(node: &QuicNode, writer: NodeId) -> Vec<Entry> {
+    let logs = node.view().stored_state().into_iter().flat_map(|state| state.logs);
+    let log = logs.filter(|(other, _)| *other == writer).flat_map(|(_, log)| log.to_vec());
+    log.filter(|entry| !Entry::is_internal_key(&entry.key)).collect()
+}
+
 /// Whether an entry is neither a tombstone nor a compaction marker.
 fn has_value(entry: &Entry) -> bool {
     !Entry::is_internal_key(&entry.key) && !entry.metadata.deletes()

@@ -27,8 +27,9 @@ const JOIN_CONNECTION_SETS: f64 = 2.0;
 
 /// Additional memory of a simulated node in a cluster with writes.
 const WRITING_BYTES: f64 = 7e3;
-/// What the crash round adds to that.
+/// What the crash round adds to that, and at most to the whole cluster, since the number of crashes is limited.
 const CRASH_ROUND_BYTES: f64 = 12e3;
+const MAX_CRASH_ROUND_BYTES: f64 = 300e6;
 /// Additional memory with faults or churn, after which nodes replace their neighbors and catch up.
 const RECOVERING_BYTES: f64 = 35e3;
 /// What it adds if one of its neighbors fails or joins, mostly for the streams to unreachable peers. With packets,
@@ -179,7 +180,11 @@ fn node_bytes(case: &Case, footprint: &Footprint, turnover: &Turnover, nodes: us
             footprint.node_bytes
         };
         let writing = if case.has_writes() { WRITING_BYTES } else { 0.0 };
-        let crash_round = if case.phases.crash_round { CRASH_ROUND_BYTES } else { 0.0 };
+        let crash_round = if case.phases.crash_round {
+            CRASH_ROUND_BYTES.min(MAX_CRASH_ROUND_BYTES / nodes as f64)
+        } else {
+            0.0
+        };
         return idle
             + disturbed * DISTURBED_BYTES
             + if case.is_stable() { writing + crash_round } else { RECOVERING_BYTES };

@@ -5,13 +5,16 @@
 use std::{
     collections::{BTreeMap, VecDeque},
     sync::Arc,
+    time::Duration,
 };
 
 use rumormill_protocol::{ConnectionEvent, NodeId, PoolConfig, Time};
 use smart_default::SmartDefault;
 
+use self::stalls::{QUEUED_ROUND_TRIP, Stalls};
 use crate::waiting::WaitingMessages;
 
+mod stalls;
 #[cfg(test)]
 mod tests;
 
@@ -70,6 +73,8 @@ pub struct ConnectionPool<K, M> {
     queue: VecDeque<NodeId>,
     /// Number of dials in progress ([`Dial::Active`]).
     active: usize,
+    /// The dial slots that stalled handshakes have taken.
+    stalls: Stalls,
     /// Whether new dials may start.
     may_dial: bool,
     actions: VecDeque<PoolAction<K>>,
@@ -118,6 +123,7 @@ impl<K: Copy + Eq, M> ConnectionPool<K, M> {
             peers: BTreeMap::new(),
             queue: VecDeque::new(),
             active: 0,
+            stalls: Stalls::default(),
             may_dial: true,
             actions: VecDeque::new(),
             wake: None,
@@ -234,6 +240,27 @@ impl<K: Copy + Eq, M> ConnectionPool<K, M> {
         self.dial_next(now);
     }
 
+    /// Reports that our handshake timed out although the peer had answered. `round_trip` is the longest one among the
+    /// established connections.
+    pub fn dial_stalled(&mut self, now: Time, round_trip: Duration) {
+        if round_trip >= QUEUED_ROUND_TRIP {
+            self.take_slot(now, self.config.max_concurrent_dials);
+        }
+    }
+
+    /// Like [`dial_stalled`](Self::dial_stalled), for a peer's failed handshake that would have timed out at `deadline`.
+    pub fn accept_failed(&mut self, now: Time, deadline: Time, round_trip: Duration) {
+        // A dialer that gives up early had another reason. Anyone can dial us, so this never takes the last slot.
+        if round_trip >= QUEUED_ROUND_TRIP && deadline.since(now) < self.config.dial_timeout / 2 {
+            self.take_slot(now, self.config.max_concurrent_dials.saturating_sub(1));
+        }
+    }
+
+    /// Whether so many handshakes have stalled that the node should refuse new ones for now.
+    pub const fn is_congested(&self) -> bool {
+        self.stalls.is_congested()
+    }
+
     /// Reports an established connection. `dialer` is this node or the peer.
     pub fn connected(&mut self, now: Time, id: NodeId, key: K, dialer: NodeId) {
         let ours = dialer == self.me;
@@ -314,7 +341,10 @@ impl<K: Copy + Eq, M> ConnectionPool<K, M> {
             self.expire(now, id);
         }
 
-        self.wake = self.peers.values().filter_map(|peer| peer.deadline(&self.config)).min();
+        self.stalls.release(now);
+        let deadlines = self.peers.values().filter_map(|peer| peer.deadline(&self.config));
+        self.wake = deadlines.chain(self.stalls.next_release()).min();
+        self.dial_next(now);
         self.evict_excess(now);
     }
 
@@ -378,7 +408,7 @@ impl<K: Copy + Eq, M> ConnectionPool<K, M> {
     }
 
     fn dial_next(&mut self, now: Time) {
-        while self.may_dial && self.active < self.config.max_concurrent_dials {
+        while self.may_dial && self.active + self.stalls.taken_slots() < self.config.max_concurrent_dials {
             let Some(id) = self.queue.pop_front() else { return };
             let Some(peer) = self.peers.get_mut(&id) else { continue };
 
@@ -387,6 +417,14 @@ impl<K: Copy + Eq, M> ConnectionPool<K, M> {
             self.active += 1;
             self.actions.push_back(PoolAction::Dial(id));
             self.wake_by(deadline);
+        }
+    }
+
+    /// Gives a dial slot to a stalled handshake, unless `slots_max` are taken.
+    fn take_slot(&mut self, now: Time, slots_max: usize) {
+        if self.stalls.taken_slots() < slots_max {
+            let until = self.stalls.take_slot(now, &self.config, self.me);
+            self.wake_by(until);
         }
     }
 
@@ -445,6 +483,10 @@ impl<K: Copy + Eq, M> ConnectionPool<K, M> {
             Dial::Active { key, deadline } if deadline <= now => {
                 if let Some(key) = key {
                     self.actions.push_back(PoolAction::Close(key, CloseReason::TimedOut));
+                }
+                // On a full link, even the peer's first answer can take longer than the timeout.
+                if self.is_congested() {
+                    self.take_slot(now, self.config.max_concurrent_dials);
                 }
                 self.dial_failed(now, id);
             }

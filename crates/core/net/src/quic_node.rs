@@ -32,8 +32,9 @@ use crate::{
     transport,
 };
 
-/// Maximum number of queued stateless responses. Any more are dropped.
-const MAX_RESPONSES: usize = 64;
+/// Maximum number of queued stateless responses. Any more are dropped. In virtual time, the dials of a whole cluster can
+/// reach a seed in the same instant, and each one that isn't refused waits for its timeout.
+const MAX_RESPONSES: usize = 16_384;
 
 /// Maximum capacity retained by an empty event queue, so that a burst doesn't pin memory.
 const RETAINED_EVENT_CAPACITY: usize = 16;
@@ -262,14 +263,18 @@ impl QuicNode {
 
     fn accept(&mut self, now: Time, incoming: Incoming) {
         let mut response = Vec::new();
-        if !self.is_started || self.connections.len() >= self.connections_max {
+        // Strangers can stall handshakes at will, so they must not be able to lock out our peers that way.
+        let is_congested = self.links.is_congested();
+        let is_full = self.connections.len() >= self.connections_max;
+        if !self.is_started || is_full || is_congested && !self.is_exposed {
             let transmit = self.endpoint.refuse(incoming, &mut response);
             self.respond(&transmit, PacketClass::Handshake, response);
             return;
         }
 
         // A Retry needs no state, so handshakes from forged addresses can't take the slots that peers need.
-        if self.is_exposed && self.connections.len() >= self.connections_max / 2 && incoming.may_retry() {
+        let is_busy = is_congested || self.connections.len() >= self.connections_max / 2;
+        if self.is_exposed && is_busy && incoming.may_retry() {
             let transmit = self.endpoint.retry(incoming, &mut response).expect("`may_retry` allows it");
             self.respond(&transmit, PacketClass::Handshake, response);
             return;

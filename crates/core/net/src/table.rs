@@ -1,11 +1,11 @@
 //! Connection storage and work queues for one endpoint.
 
-use std::collections::VecDeque;
+use std::{collections::VecDeque, time::Duration};
 
 use quinn_proto::ConnectionHandle;
 use rumormill_protocol::Time;
 
-use crate::connection::Connection;
+use crate::connection::{Connection, QuicState};
 
 /// A node's connections, with queues of those that have work pending.
 ///
@@ -39,6 +39,13 @@ const NEVER: Time = Time(u64::MAX);
 impl ConnectionTable {
     pub(crate) const fn len(&self) -> usize {
         self.len
+    }
+
+    /// The longest smoothed RTT among the established connections, or zero if there are none.
+    pub(crate) fn longest_round_trip(&self) -> Duration {
+        let connections = self.slots.iter().flatten().map(|slot| &slot.connection);
+        let established = connections.filter(|connection| matches!(connection.state, QuicState::Up(_)));
+        established.map(|connection| connection.quic.rtt()).max().unwrap_or_default()
     }
 
     /// Message bytes queued across all connections.

@@ -46,7 +46,7 @@ pub use node::Node;
 pub use quorum::{Ballot, Candidacy, ElectionBody, ElectionMessage, Promises, Proposal, ProposalBody, Votes};
 pub use replication::{
     RECOVERY_TIMEOUT,
-    store::{EntryList, StatePage, VersionList, generation_of},
+    store::{EntryList, StatePage, VersionList, counter_floor, generation_of},
 };
 pub use settings::{CompressionMode, Election, LifeguardMode, NodeSettings, PeersMode};
 pub use shared_cache::SharedCache;

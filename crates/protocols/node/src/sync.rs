@@ -27,6 +27,7 @@ use schemars::Schema;
 use crate::{
     config::{Config, Peers, SyncStrategy},
     replication::{Reconciliation, Replica, Replication, Strategy},
+    wire::{Body, Reconcile},
 };
 
 /// Every strategy, in the order used by the help and by comparisons.
@@ -53,6 +54,8 @@ pub(crate) struct StrategyDefinition {
     pub(crate) is_periodic: bool,
     /// The optional settings that it reads. A scenario that changes any other gets a warning.
     pub(crate) settings: &'static [SyncSetting],
+    /// The kinds of messages that it sends, among those that other strategies don't.
+    messages: &'static [SyncMessage],
     /// `Log` supports every kind of offer, while the others save its bookkeeping.
     reconciliation: Reconciliation,
     /// Time from the first write to steady-state traffic, given the cluster size and writes per second.
@@ -74,6 +77,33 @@ pub(crate) enum SyncSetting {
     RetransmitMult,
     BatchInterval,
     Children,
+}
+
+/// A kind of message that only some strategies send. Any two strategies differ in at least one.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum SyncMessage {
+    SyncRequest,
+    Versions,
+    ChangedVersions,
+    Hashes,
+    Symbols,
+    Push,
+    Tree,
+}
+
+impl SyncMessage {
+    const fn of(body: &Body) -> Option<Self> {
+        Some(match body {
+            Body::SyncRequest => Self::SyncRequest,
+            Body::Versions(_) => Self::Versions,
+            Body::ChangedVersions(_) => Self::ChangedVersions,
+            Body::Reconcile(Reconcile::Symbols { .. }) => Self::Symbols,
+            Body::Reconcile(_) => Self::Hashes,
+            Body::Rumors(_) | Body::SparseWrites { .. } => Self::Push,
+            Body::Wave(_) | Body::Graft | Body::Prune => Self::Tree,
+            _ => return None,
+        })
+    }
 }
 
 /// A rough estimate of a strategy's cost, used only to decide whether a cluster fits on a machine.
@@ -134,6 +164,11 @@ impl SyncStrategy {
     /// Whether every round transfers the whole state, even without writes.
     pub fn sends_full_state(self) -> bool {
         self.definition().reconciliation == Reconciliation::FullState
+    }
+
+    /// Whether a message shows that its sender uses another strategy.
+    pub fn is_foreign(self, body: &Body) -> bool {
+        SyncMessage::of(body).is_some_and(|kind| !self.definition().messages.contains(&kind))
     }
 
     pub(crate) fn definition(self) -> &'static StrategyDefinition {

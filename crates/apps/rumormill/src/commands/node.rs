@@ -37,8 +37,9 @@ HTTP API:
   GET /health     200 once the node has joined and caught up, otherwise 503
   GET /metrics    Members, keys and traffic in Prometheus format
 
-This is a reference node, not a database: values live in memory, clocks must be within minutes of
-each other, and anyone who has the key file is fully trusted. SIGINT and SIGTERM leave gracefully.";
+This is a reference node, not a database: only a node's own keys are on its disk, clocks must be within
+minutes of each other, and anyone who has the key file is fully trusted. SIGINT and SIGTERM leave
+gracefully.";
 
 /// What the node logs without `-v` or `RUST_LOG`.
 pub(super) const LOG_FILTER: &str = "rumormill_standalone=info,rumormill::commands::node=info";
@@ -59,7 +60,7 @@ pub(crate) struct NodeArgs {
     /// Serve the HTTP API on this loopback address
     #[arg(long, value_name = "IP:PORT")]
     http: Option<SocketAddr>,
-    /// Directory for the node's restart counter (its generation)
+    /// Directory for the node's own keys and its restart counter (its generation)
     #[arg(long, value_name = "DIR")]
     data_dir: PathBuf,
     /// The cluster's secret key
@@ -73,7 +74,7 @@ pub(crate) struct NodeArgs {
     /// Takes IP addresses or DNS names. May be repeated or separated by commas.
     #[arg(long, value_name = "HOST:PORT", value_delimiter = ',', num_args = 1..)]
     join: Vec<String>,
-    /// Sync strategy, which must be the same on all nodes [default: delta]
+    /// Sync strategy, which should be the same on all nodes [default: delta]
     #[arg(long, value_name = "NAME", value_parser = values::sync_strategy)]
     sync: Option<SyncStrategy>,
     /// Dictionary from `zstd --train`, which must be the same on all nodes
@@ -160,7 +161,10 @@ fn with_hint(error: &standalone::Error) -> Error {
         }
         Compression(_) => "remove that setting, and pass `--dictionary FILE` to use a dictionary",
         Locked(_) => "give each node its own `--data-dir`",
-        InvalidGeneration(_) => "delete it and start with `--join`, so that the node asks its seeds",
+        InvalidGeneration(_) => "delete it and start with `--join`",
+        DamagedKeys(_) | ForeignKeys(..) => {
+            "move it away and start with `--join`, so that the node adopts its keys from its peers"
+        }
         UnknownGeneration => "pass `--join HOST:PORT`, or `--new-cluster` for the first node",
         GenerationsExhausted => "choose another `--id`",
         Superseded(_) | GenerationReused(_) | DuplicateId(_) => {

@@ -28,11 +28,12 @@ fn a_failed_boot_says_so_and_waits_for_nothing() {
     assert!(cooled_down_seconds(&series) < 100.0 && !series.contains(",crashes,"));
 }
 
+/// Uniform peers dial all the time.
 #[test]
-#[ignore = "slow: simulates the packets of 100 nodes for minutes"]
 fn the_drain_stops_when_the_cluster_falls_apart() {
     let dir = tempfile::tempdir().expect("a temporary directory");
-    let (page, run) = page_and_run(dir.path(), &format!("{POOR_LINKS} --set network.rate=32kbit"), 0);
+    let options = "--sync rumor -n 50 --set network.rate=48kbit --set phases.warm_up=10s";
+    let (page, run) = page_and_run(dir.path(), &format!("{POOR_LINKS} {options}"), 0);
     assert!(
         page.contains("can't keep up") && page.contains("falling apart") && run.verdict.has("collapsed"),
         "{page}"

@@ -27,6 +27,7 @@ mod fleet;
 mod full_disk;
 mod gate;
 mod guides;
+mod hard_failures;
 mod hints;
 mod hopeless;
 mod hunt;

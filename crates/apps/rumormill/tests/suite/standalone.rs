@@ -1,5 +1,7 @@
 //! `rumormill node`, as separate processes on free ports.
 
+mod durability;
+
 use std::{
     fs::{self, File},
     io::{Read, Write},
@@ -304,4 +306,15 @@ fn nodes_with_the_same_dictionary_read_patched_values_and_refuse_others() {
 
     Process::join(dir.path(), 3, &first).wait_for_line("different compression dictionary");
     first.wait_for_line("different compression dictionary");
+}
+
+#[test]
+fn a_different_sync_strategy_is_logged() {
+    let dir = tempdir().expect("a directory");
+    let first = Process::start(dir.path(), 1, "--new-cluster --sync merkle");
+    let second = Process::join(dir.path(), 2, &first).ready();
+
+    second.wait_for_line("node 1 doesn't use this node's sync strategy `delta`");
+    assert_eq!(first.request("PUT", "/kv/color", "blue").0, 204);
+    second.wait_for_value("/kv/1/color", "blue");
 }

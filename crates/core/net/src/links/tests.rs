@@ -303,3 +303,36 @@ fn a_full_table_rejects_new_peers() {
     assert_eq!(actions(&mut links), link_actions);
     assert_eq!((links.dropped(), links.pending()), (1, 1));
 }
+
+#[test]
+fn stalled_handshakes_hold_back_all_dials_for_a_while() {
+    let config = PoolConfig::default();
+    let mut links = links(config.clone());
+    for _ in 0..10 {
+        links.accept_failed(at(0), at(0), Duration::from_secs(5));
+    }
+    assert!(links.is_congested());
+
+    // Other nodes' handshakes leave us one slot, until our own dial fails too.
+    (1..=6).for_each(|peer| links.pin(at(0), NodeId(peer)));
+    assert_eq!(dials_until(&mut links, at(3)), [0.0]);
+
+    links.handle_timeout(at(3) + config.back_off_max * 3 / 2);
+    assert!(!links.is_congested());
+    assert_eq!(links.dials(), config.max_concurrent_dials);
+}
+
+#[test]
+fn silent_peers_lost_packets_and_aborted_handshakes_hold_back_nothing() {
+    let config = PoolConfig::default();
+    let mut links = links(config.clone());
+    for peer in 0..20 {
+        links.accept_failed(at(0), at(0) + config.dial_timeout, Duration::from_secs(5));
+        links.accept_failed(at(0), at(0), Duration::from_millis(300));
+        links.dial_stalled(at(0), Duration::from_millis(300));
+        links.pin(at(0), NodeId(peer));
+    }
+
+    assert_eq!(dials_until(&mut links, at(9)).len(), 4 * config.max_concurrent_dials);
+    assert!(!links.is_congested());
+}

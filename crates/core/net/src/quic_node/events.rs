@@ -100,7 +100,7 @@ impl QuicNode {
         let Some(peer) = identity.filter(|&peer| connection.state.accepts_peer(peer)) else {
             let state = connection.state;
             self.close(now, handle, CloseReason::Identity);
-            self.handle_dial_failure(now, state);
+            self.handle_failed_handshake(now, state);
             return;
         };
 
@@ -126,15 +126,19 @@ impl QuicNode {
             QuicState::Up(peer) => self.links.disconnected(now, peer, handle),
             QuicState::Dialing(_) | QuicState::Accepting(_) => {
                 self.traffic_counters.handshakes_failed += 1;
-                self.handle_dial_failure(now, state);
+                self.handle_failed_handshake(now, state);
             }
             QuicState::Closed => {}
         }
     }
 
-    fn handle_dial_failure(&mut self, now: Time, state: QuicState) {
-        if let QuicState::Dialing(peer) = state {
-            self.links.dial_failed(now, peer);
+    fn handle_failed_handshake(&mut self, now: Time, state: QuicState) {
+        match state {
+            QuicState::Dialing(peer) => self.links.dial_failed(now, peer),
+            QuicState::Accepting(deadline) => {
+                self.links.accept_failed(now, deadline, self.connections.longest_round_trip());
+            }
+            QuicState::Up(_) | QuicState::Closed => {}
         }
     }
 

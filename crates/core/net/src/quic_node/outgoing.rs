@@ -154,7 +154,14 @@ impl QuicNode {
         if matches!(connection.state, QuicState::Dialing(_) | QuicState::Accepting(_)) {
             self.traffic_counters.handshakes_failed += 1;
         }
+        let (state, was_answered) = (connection.state, connection.quic.stats().udp_rx.datagrams > 0);
         connection.close(self.clock.instant(now), reason);
+
+        if let QuicState::Accepting(deadline) = state {
+            self.links.accept_failed(now, deadline, self.connections.longest_round_trip());
+        } else if reason == CloseReason::TimedOut && was_answered {
+            self.links.dial_stalled(now, self.connections.longest_round_trip());
+        }
         self.connections.mark_needs_transmit(handle);
     }
 }

@@ -1,16 +1,11 @@
-//! Helpers for splitting digests and writes into messages.
+//! Helpers for splitting digests into messages.
 
 use std::ops::Range;
 
-use rumormill_protocol::{Entry, NodeId};
+use rumormill_protocol::NodeId;
 
 use super::store::{NodeStore, VersionList, split_versions};
 use crate::wire::Digest;
-
-/// Approximate encoded size of a write, excluding its key, value and causal context.
-pub(super) const ENTRY_OVERHEAD_BYTES: usize = 24;
-/// Approximate encoded size of one dot in a causal context.
-const CONTEXT_DOT_BYTES: usize = 24;
 
 /// Returns the store's digest, split into message-sized parts.
 pub(super) fn digests(store: &NodeStore) -> Vec<Digest> {
@@ -30,19 +25,11 @@ pub(crate) fn shared_digests(store: &NodeStore) -> Vec<Digest> {
     }
 }
 
-/// Approximate encoded size of a write, in bytes.
-pub(super) fn approximate_bytes(entry: &Entry) -> usize {
-    entry.key.len()
-        + entry.value.len()
-        + ENTRY_OVERHEAD_BYTES
-        + CONTEXT_DOT_BYTES * entry.metadata.context().len()
-}
-
 #[cfg(test)]
 mod tests {
     use std::sync::Arc;
 
-    use rumormill_protocol::{Contact, Dot, WarmBoot, Wire, WriteMetadata, mix};
+    use rumormill_protocol::{Contact, Dot, Entry, WarmBoot, Wire, WriteMetadata, mix};
 
     use super::*;
     use crate::{

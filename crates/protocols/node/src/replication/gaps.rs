@@ -16,7 +16,7 @@ mod sketch;
 use rumormill_protocol::{Channel, Dot, Entry, MessageCategory, NodeId};
 
 use self::{schedule::Schedule, sketch::sketch};
-use super::{Reconciliation, Replica, batches::approximate_bytes};
+use super::{Reconciliation, Replica, store::write_size::approximate_bytes};
 use crate::{
     node::Context,
     riblt::{self, CodedSymbol},

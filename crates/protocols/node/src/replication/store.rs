@@ -15,6 +15,7 @@ mod state_page;
 mod tests;
 mod totals;
 mod version_list;
+pub(super) mod write_size;
 mod writer_log;
 mod writer_table;
 
@@ -515,6 +516,11 @@ impl NodeStore {
             indexed_logs.entry(writer).or_insert_with(|| self.state.changed_log(writer).cloned());
         }
     }
+}
+
+/// Returns the counter that all writes of this generation exceed, and those of earlier ones don't.
+pub const fn counter_floor(generation: u32) -> u64 {
+    (generation as u64) << COUNTER_BITS
 }
 
 /// Returns the generation in which a write's node made it.

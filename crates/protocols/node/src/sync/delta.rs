@@ -4,7 +4,7 @@
 use rumormill_protocol::{ClusterShape, MessageCategory, NodeId};
 
 use super::{
-    CostEstimate, StrategyDefinition,
+    CostEstimate, StrategyDefinition, SyncMessage,
     digest::{AllVersions, VERSION_BYTES},
     periodic::{self, SyncPayload},
 };
@@ -21,6 +21,7 @@ pub(super) const DEFINITION: StrategyDefinition = StrategyDefinition {
     peers: &[Peers::Sticky],
     is_periodic: true,
     settings: periodic::SETTINGS,
+    messages: &[SyncMessage::SyncRequest, SyncMessage::Versions, SyncMessage::ChangedVersions],
     reconciliation: Reconciliation::Log,
     warm_up: periodic::push_pull_warm_up,
     cost,

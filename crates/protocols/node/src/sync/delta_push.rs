@@ -20,6 +20,7 @@ use crate::{
 pub(super) const DEFINITION: StrategyDefinition = StrategyDefinition {
     name: "delta-push",
     description: "Each round, a node pushes the values it has not yet exchanged with the peer.",
+    messages: &[],
     warm_up,
     start: periodic::start::<NewValues>,
     ..delta::DEFINITION

@@ -12,7 +12,7 @@ use rumormill_protocol::{Channel, ClusterShape, Dot, MessageCategory, NodeId, Ti
 
 use self::{tree::Tree, waves::settle_time};
 use super::{
-    CostEstimate, StrategyDefinition, SyncSetting, first_write_warm_up,
+    CostEstimate, StrategyDefinition, SyncMessage, SyncSetting, first_write_warm_up,
     recent::{RumorWindow, rounds_ago},
 };
 use crate::{
@@ -38,6 +38,7 @@ pub(super) const DEFINITION: StrategyDefinition = StrategyDefinition {
         SyncSetting::BatchInterval,
         SyncSetting::Children,
     ],
+    messages: &[SyncMessage::SyncRequest, SyncMessage::Versions, SyncMessage::Push, SyncMessage::Tree],
     reconciliation: Reconciliation::Log,
     warm_up: first_write_warm_up,
     cost,
@@ -255,8 +256,9 @@ impl DeltaTree {
         // Nodes that catch up at the same time would otherwise push each other the same old writes.
         let is_catching_up = replica.catch_up.has_repairs_from(unsent.start)
             && (cx.is_healing() || unsent.end - unsent.start >= ANNOUNCE_BATCH);
-        // The rest of the cluster already has the state that a joining node fetches.
-        let is_old = unsent.start < replica.catch_up.bootstrap_end();
+        // The rest of the cluster already has the state that a joining node fetches. The first writes to cross a healed
+        // partition would find a tree with many cycles.
+        let is_old = replica.catch_up.has_old_writes_from(unsent.start);
         // Values for an unreachable peer would sit in the stream, and arrive after it has caught up.
         let pushes = self.role(peer).is_eager(cx, peer) && !cx.members.state(peer).is_suspect_or_dead();
 

@@ -4,7 +4,7 @@
 use rumormill_protocol::{ClusterShape, MessageCategory, NodeId};
 
 use super::{
-    CostEstimate, StrategyDefinition,
+    CostEstimate, StrategyDefinition, SyncMessage,
     periodic::{self, SyncPayload},
 };
 use crate::{
@@ -21,6 +21,7 @@ pub(super) const DEFINITION: StrategyDefinition = StrategyDefinition {
     peers: &[Peers::Sticky, Peers::Uniform],
     is_periodic: true,
     settings: periodic::SETTINGS,
+    messages: &[SyncMessage::SyncRequest, SyncMessage::Versions],
     reconciliation: Reconciliation::Versions,
     warm_up: periodic::push_pull_warm_up,
     cost,

@@ -3,7 +3,7 @@
 use rumormill_protocol::{ClusterShape, NodeId};
 
 use super::{
-    CostEstimate, StrategyDefinition,
+    CostEstimate, StrategyDefinition, SyncMessage,
     periodic::{self, SyncPayload},
 };
 use crate::{
@@ -18,6 +18,7 @@ pub(super) const DEFINITION: StrategyDefinition = StrategyDefinition {
     peers: &[Peers::Sticky, Peers::Uniform],
     is_periodic: true,
     settings: periodic::SETTINGS,
+    messages: &[SyncMessage::SyncRequest],
     reconciliation: Reconciliation::FullState,
     warm_up: periodic::push_pull_warm_up,
     cost,

@@ -9,7 +9,7 @@ use std::{collections::BTreeMap, time::Duration};
 use rumormill_protocol::{NodeId, Time};
 
 use super::{
-    StrategyDefinition,
+    StrategyDefinition, SyncMessage,
     merkle::{self, Difference},
     periodic::{self, Exchange, SyncPayload},
 };
@@ -24,6 +24,7 @@ use crate::{
 pub(super) const DEFINITION: StrategyDefinition = StrategyDefinition {
     name: "iblt",
     description: "In each round, a node sends coded symbols until its peer can decode their difference.",
+    messages: &[SyncMessage::SyncRequest, SyncMessage::Hashes, SyncMessage::Symbols],
     start: periodic::start::<SymbolStreams>,
     ..merkle::DEFINITION
 };

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use rumormill_protocol::{ClusterShape, Dot, NodeId, Time};
 
 use super::{
-    CostEstimate, StrategyDefinition,
+    CostEstimate, StrategyDefinition, SyncMessage,
     digest::{self, EXCHANGE_BYTES},
     periodic::{self, Exchange, SyncPayload},
 };
@@ -25,6 +25,7 @@ use crate::{
 pub(super) const DEFINITION: StrategyDefinition = StrategyDefinition {
     name: "merkle",
     description: "In each round, a node and its peer compare hash trees, then exchange the missing values.",
+    messages: &[SyncMessage::SyncRequest, SyncMessage::Hashes],
     cost,
     start: periodic::start::<HashTree>,
     ..digest::DEFINITION

@@ -5,7 +5,7 @@
 use rumormill_protocol::{ClusterShape, NodeId, Time};
 
 use super::{
-    CostEstimate, StrategyDefinition, SyncSetting, first_write_warm_up,
+    CostEstimate, StrategyDefinition, SyncMessage, SyncSetting, first_write_warm_up,
     recent::{RumorWindow, rounds_ago},
 };
 use crate::{
@@ -20,6 +20,7 @@ pub(super) const DEFINITION: StrategyDefinition = StrategyDefinition {
     peers: &[Peers::Uniform],
     is_periodic: false,
     settings: &[SyncSetting::GossipInterval, SyncSetting::GossipFanout, SyncSetting::RetransmitMult],
+    messages: &[SyncMessage::Push],
     reconciliation: Reconciliation::Log,
     warm_up: first_write_warm_up,
     cost,

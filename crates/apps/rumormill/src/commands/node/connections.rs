@@ -5,7 +5,7 @@ use std::{io, net::SocketAddr, time::Duration};
 use axum::{
     Router,
     extract::Request,
-    http::{StatusCode, header},
+    http::{HeaderName, StatusCode, header},
     middleware::{self, Next},
     response::{IntoResponse, Response},
     serve::Listener,
@@ -34,6 +34,8 @@ const BUFFER_BYTES: usize = 16 << 10;
 /// How long a client may take to send its headers, to send its body, or to read more of a response.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
+const CLOSE: [(HeaderName, &str); 1] = [(header::CONNECTION, "close")];
+
 pub(super) fn listen(address: SocketAddr) -> io::Result<TcpListener> {
     let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
     socket.set_reuseaddr(true)?;
@@ -61,13 +63,18 @@ pub(super) async fn serve(mut listener: TcpListener, routes: Router) {
     }
 }
 
-/// Prefers a finished response to an expired timer, so a write that took effect is never reported as failed.
+/// A write only has to arrive in time. A slow disk may then take longer, because the write can't be called off.
 async fn limit_time(request: Request, next: Next) -> Response {
-    let close = [(header::CONNECTION, "close")];
-    match timeout(TIMEOUT, next.run(request)).await {
-        // Make room for the clients that are waiting.
-        Ok(response) if SLOTS.available_permits() == 0 => (close, response).into_response(),
-        Ok(response) => response,
-        Err(_) => (StatusCode::REQUEST_TIMEOUT, close, "the request timed out\n").into_response(),
-    }
+    let response = if request.method().is_safe() {
+        within_time(next.run(request)).await.into_response()
+    } else {
+        next.run(request).await
+    };
+    // Make room for the clients that are waiting.
+    if SLOTS.available_permits() == 0 { (CLOSE, response).into_response() } else { response }
+}
+
+/// Returns the response to a request that timed out, unless `work` finishes in time.
+pub(super) async fn within_time<T>(work: impl Future<Output = T>) -> Result<T, impl IntoResponse> {
+    timeout(TIMEOUT, work).await.map_err(|_| (StatusCode::REQUEST_TIMEOUT, CLOSE, "the request timed out\n"))
 }

@@ -5,7 +5,7 @@ use std::{convert::Infallible, fmt::Display};
 use axum::{
     Router,
     body::{Body, Bytes},
-    extract::{DefaultBodyLimit, Path, State},
+    extract::{DefaultBodyLimit, FromRequest, Path, Request, State},
     http::{StatusCode, header},
     middleware,
     response::{IntoResponse, Response},
@@ -18,6 +18,7 @@ use rumormill_standalone::{KeyValue, Node, Status, WriteError};
 use serde_json::{Value, json};
 use tokio::sync::Semaphore;
 
+use super::connections::within_time;
 use crate::server::guard;
 
 /// Limits the responses to `GET /kv` in progress, each of which holds a list of all keys.
@@ -98,8 +99,12 @@ async fn value(State(node): State<Node>, Path(path): Path<String>) -> Result<Vec
     }
 }
 
-async fn put(State(node): State<Node>, Path(key): Path<String>, value: Bytes) -> Response {
-    write_response(node.put(&key, &value).await)
+async fn put(State(node): State<Node>, Path(key): Path<String>, request: Request) -> Response {
+    match within_time(Bytes::from_request(request, &())).await {
+        Ok(Ok(value)) => write_response(node.put(&key, &value).await),
+        Ok(Err(rejection)) => rejection.into_response(),
+        Err(timed_out) => timed_out.into_response(),
+    }
 }
 
 async fn delete(State(node): State<Node>, Path(key): Path<String>) -> Response {
@@ -112,7 +117,9 @@ fn write_response(outcome: Result<(), WriteError>) -> Response {
         WriteError::InvalidKey => StatusCode::BAD_REQUEST,
         WriteError::ValueTooLarge => StatusCode::PAYLOAD_TOO_LARGE,
         WriteError::NotFound => StatusCode::NOT_FOUND,
-        WriteError::Full | WriteError::TooManyKeys => StatusCode::INSUFFICIENT_STORAGE,
+        WriteError::Full | WriteError::TooManyKeys | WriteError::Storage(_) => {
+            StatusCode::INSUFFICIENT_STORAGE
+        }
         WriteError::NotReady | WriteError::Stopped => StatusCode::SERVICE_UNAVAILABLE,
     };
     (status, format!("{error}\n")).into_response()

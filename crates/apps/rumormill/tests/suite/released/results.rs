@@ -28,6 +28,9 @@ impl Frozen {
     fn all() -> Vec<Self> {
         let mut all = Vec::new();
         for path in releases().iter().flat_map(|release| children(release)) {
+            if path.ends_with("node") {
+                continue;
+            }
             let summary_file = if path.is_dir() { path.join(Summary::FILE) } else { path.clone() };
             if summary_file.extension().is_some_and(|extension| extension == "json") {
                 let summary = summary::read_file(&summary_file).expect("it opens").expect("a summary");

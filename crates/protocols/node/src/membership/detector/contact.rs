@@ -102,10 +102,26 @@ impl Membership {
             || self.isolation.suspects_partition(cx, peer, cx.refutation_timeout())
             || self.is_premature_death(cx, member, shortest);
         if follows_partition {
-            return Some(cx.refutation_timeout());
+            return Some(self.unverified_timeout(cx));
         }
 
         self.suspects_several_neighbors(cx).then(|| broadcast_timeout(shortest))
+    }
+
+    /// How long a member has to refute a `Dead` update that may come from across a partition.
+    ///
+    /// That protects the members on our side. A node that has lost all of its neighbors has no side, and only learns of
+    /// a mass failure once it has new ones.
+    pub(super) fn unverified_timeout(&self, cx: &Context) -> Duration {
+        let timeout = cx.refutation_timeout();
+        let has_stayed = |neighbor| {
+            !self.is_suspect_or_dead(cx, neighbor)
+                && Self::liveness(cx, neighbor)
+                    .is_some_and(|liveness| cx.now.since(liveness.since) >= timeout)
+        };
+        let is_orphan =
+            !cx.is_healing() && !cx.neighbors.iter().any(has_stayed) && self.suspects_several_neighbors(cx);
+        if is_orphan { cx.min_suspicion_timeout() / 2 } else { timeout }
     }
 
     /// Whether several neighbors are suspect or dead, which is more likely a partition than separate crashes.

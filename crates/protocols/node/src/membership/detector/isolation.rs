@@ -88,7 +88,7 @@ impl Membership {
         if was_isolated {
             self.isolation.propose_catch_up(cx, peer);
             self.prober.invalidate_probe();
-            for member in self.suspicions.members() {
+            for member in self.suspicions.members().collect::<Vec<_>>() {
                 self.clear_local_suspicion(cx, member);
                 self.suspicions.forget(member);
                 self.withdraw(cx, member);
@@ -149,7 +149,7 @@ impl Membership {
     /// partition each side has declared the other dead.
     pub(crate) fn apply_table(&mut self, cx: &mut Context, from: NodeId, update: Update) {
         if cx.members.state(update.member).is_member() && update.state.status() == Status::Dead {
-            self.apply_unverified_death(cx, from, update, cx.refutation_timeout());
+            self.apply_unverified_death(cx, from, update, self.unverified_timeout(cx));
         } else {
             self.apply(cx, Some(from), update);
         }

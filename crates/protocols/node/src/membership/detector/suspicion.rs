@@ -189,8 +189,8 @@ impl Suspicions {
     }
 
     /// All suspects.
-    pub(crate) fn members(&self) -> Vec<NodeId> {
-        self.open.iter().map(|(member, _)| member).collect()
+    pub(crate) fn members(&self) -> impl Iterator<Item = NodeId> + '_ {
+        self.open.iter().map(|(member, _)| member)
     }
 
     /// Returns whether `me` must probe a member because others suspect it.

@@ -7,7 +7,7 @@ use rustc_hash::FxHashMap;
 
 use crate::{
     replication::{
-        batches::{ENTRY_OVERHEAD_BYTES, approximate_bytes},
+        store::write_size::{ENTRY_OVERHEAD_BYTES, approximate_bytes},
         store::{EntryList, NodeStore, WriterLog},
     },
     util::limits::CHUNK_BYTES,

@@ -12,7 +12,7 @@ use rumormill_protocol::{Entry, Key, is_multi_writer, varint_len};
 use super::journal::{Journal, LogView, are_equal};
 use crate::{
     patch,
-    replication::batches::approximate_bytes,
+    replication::store::write_size::approximate_bytes,
     util::writes_hash,
     wire::{FULL_ID_BYTES, IdEncoding, key_header, member_id_bytes},
 };
