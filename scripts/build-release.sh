@@ -4,7 +4,7 @@
 # usage: build-release.sh TARGET DIRECTORY
 #
 # TARGET is a rustc target such as x86_64-unknown-linux-musl, and the archive goes to DIRECTORY. Requires
-# Rust 1.91 with that target. Linux binaries are cross-compiled and linked statically with zig, which is
+# Rust 1.100 with that target. Linux binaries are cross-compiled and linked statically with zig, which is
 # installed into a Python venv.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."

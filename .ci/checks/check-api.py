@@ -91,7 +91,7 @@ def normalize(line: str) -> str:
 
 def expand_self(line: str) -> str:
     """Replaces `Self` with the name of the method's type, which is how a derived method has it."""
-    method = re.search(r"\bfn [\w:]*::(\w+)::\w+", line)
+    method = re.search(r"\bfn [\w:]*::(\w+(?:<[^>]*>)?)::\w+", line)
     return re.sub(r"\bSelf\b", method[1], line) if method else line
 
 

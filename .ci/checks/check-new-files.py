@@ -95,7 +95,7 @@ def check_python(file: pathlib.Path, is_source: bool) -> list[str]:
 
 def check_javascript(file: pathlib.Path, is_source: bool) -> list[str]:
     command = ["tsc", "--allowJs", "--checkJs", "--noEmit", "--noUnusedLocals", "--skipLibCheck"]
-    command += ["--target", "es2023", "--module", "nodenext", "--strict", str(is_source).lower()]
+    command += ["--target", "esnext", "--module", "nodenext", "--strict", str(is_source).lower()]
     command += ["--typeRoots", os.environ["NODE_TYPES"], "--types", "node", str(file)]
 
     # tsc also reports on the files that this one imports. The details of an error are indented.

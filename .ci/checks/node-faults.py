@@ -524,7 +524,7 @@ def baddirs(lab):
 
 @case
 def fulldisk(lab):
-    """A write that doesn't fit has no effect, even after a restart, and later ones succeed once there is room."""
+    """A write that does not fit has no effect, even after a restart, and later ones succeed."""
     directory = lab.home / "n3"
     directory.mkdir()
     sh(f"mount -t tmpfs -o size=8m none {directory}")

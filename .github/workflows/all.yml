@@ -40,7 +40,7 @@ jobs:
         uses: actions/setup-go@v7
         with:
           # The hashes of the league need this version.
-          go-version: 1.26.8
+          go-version: 1.27.5
           cache: false
       - uses: ./.github/actions/micromamba
       - name: Allow the user namespaces that the tests create

@@ -21,8 +21,8 @@ jobs:
       - uses: actions/checkout@v7
       - name: Install Rust and Valgrind
         run: |
-          rustup toolchain install 1.95 --profile minimal
-          rustup default 1.95
+          rustup toolchain install 1.100 --profile minimal
+          rustup default 1.100
           sudo apt-get update -qq
           sudo apt-get install -y -qq valgrind
       - uses: actions/cache@v5

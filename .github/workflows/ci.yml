@@ -51,7 +51,7 @@ jobs:
       - run: cargo run --release -- compare
       - run: cargo test
 
-  # The oldest Rust that README.md names. The feature iroh needs a newer one.
+  # The oldest Rust that README.md names.
   oldest-rust:
     runs-on: ubuntu-24.04
     timeout-minutes: 20

@@ -51,17 +51,17 @@ jobs:
       # The toolchains of the saved results.
       - uses: ./.github/actions/rust
         with:
-          toolchain: 1.95.0
+          toolchain: 1.100.1
       - uses: actions/setup-go@v7
         with:
-          go-version: 1.26.8
+          go-version: 1.27.5
           cache: false
       - uses: actions/setup-node@v7
         with:
-          node-version: 20.20.2
+          node-version: 26.15.1
       - uses: actions/setup-python@v7
         with:
-          python-version: "3.11"
+          python-version: "3.15"
       - run: benches/league/run page --check
       - run: benches/league/run check -- "$ENTRY"
         env:

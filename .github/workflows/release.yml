@@ -33,8 +33,8 @@ jobs:
       - uses: actions/checkout@v7
       # What we publish is built without a cache.
       - run: |
-          rustup toolchain install 1.95 --profile minimal --target "$TARGET"
-          rustup default 1.95
+          rustup toolchain install 1.100 --profile minimal --target "$TARGET"
+          rustup default 1.100
       - run: scripts/build-release.sh "$TARGET" files
       - uses: actions/upload-artifact@v7
         with:

@@ -2,7 +2,7 @@
 """Join a rumormill cluster, publish one key, and stay a member until interrupted.
 
 This is the minimal peer from docs/design/wire.md. It dials every member instead of accepting
-connections, and doesn't store or forward anyone else's data. Requires Python 3.11 or later.
+connections, and doesn't store or forward anyone else's data. Requires Python 3.15 or later.
 
     pip install -r requirements.txt
     python peer.py --id 9 --key-file cluster.key --join 127.0.0.1:7001 color blue

@@ -4,7 +4,7 @@ description: Installs a toolchain, and restores the job's build cache.
 inputs:
   toolchain:
     description: The Rust version.
-    default: "1.95.0"
+    default: "1.100.1"
   cache-key:
     description: Tells apart the jobs of a matrix that build different things.
     default: ""

@@ -3,7 +3,6 @@
 // These two come first, because they replace timers, random numbers and sockets.
 import rumormill from "../rumormill.js";
 import { addressOf, Node as TcpNode, PORT } from "./net.js";
-import "./with-resolvers.js";
 
 import { generateKeyPairFromSeed } from "@libp2p/crypto/keys";
 import { gossipsub } from "@libp2p/gossipsub";

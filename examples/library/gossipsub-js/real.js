@@ -9,7 +9,6 @@ import { tcp } from "@libp2p/tcp";
 import { yamux } from "@libp2p/yamux";
 import { createLibp2p } from "libp2p";
 
-import "./with-resolvers.js";
 
 const delay = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 

@@ -1,8 +1,8 @@
 module league/serf
 
-go 1.26.0
+go 1.27.0
 
-toolchain go1.26.8
+toolchain go1.27.5
 
 require (
 	github.com/hashicorp/memberlist v0.7.0

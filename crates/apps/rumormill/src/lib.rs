@@ -107,9 +107,6 @@ fn report_spawn_failures() {
             output::print_error(&Error::no_thread("the operating system refused"));
             process::exit(exit_code::FAILED.into());
         }
-        // redb panics on some damaged files, which `rumormill node` reports as such.
-        if !info.location().is_some_and(|location| location.file().contains("/redb-")) {
-            previous_hook(info);
-        }
+        previous_hook(info);
     }));
 }

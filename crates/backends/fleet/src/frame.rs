@@ -26,7 +26,8 @@ const OPENING: &str = "\0rumormill agent: ";
 const LINE_END: u8 = b'\n';
 
 pub(crate) fn write(stream: &mut impl Write, message: &impl Serialize) -> io::Result<()> {
-    let mut bytes = postcard::to_extend(message, vec![0; LENGTH_BYTES]).map_err(invalid_data_error)?;
+    let mut bytes = vec![0; LENGTH_BYTES];
+    postcard::to_extend(message, &mut bytes).map_err(invalid_data_error)?;
     let length = bytes.len() - LENGTH_BYTES;
     if length > MAX_BYTES {
         return Err(invalid_data_error(format!("{length} bytes exceed the size limit")));

@@ -10,7 +10,7 @@ pub(crate) const MAX_BYTES: usize = 2 * ValueFile::MAX_BYTES;
 pub(crate) fn encode(case: &Case) -> Vec<u8> {
     match (case.workload.values.file().and_then(ValueFile::content), &case.workload.trace) {
         (None, None) => Vec::new(),
-        inputs => postcard::to_stdvec(&inputs).expect("all lengths are known"),
+        inputs => postcard::to_vec(&inputs).expect("all lengths are known"),
     }
 }
 

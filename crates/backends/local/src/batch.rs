@@ -90,9 +90,9 @@ impl Default for ReceiveBuffers {
 impl ReceiveBuffers {
     /// Replaces the contents with datagrams read from the socket. Returns whether more may be queued.
     pub(crate) fn fill(&mut self, from: &NodeSocket) -> bool {
-        let mut slots = self.bytes.chunks_exact_mut(SLOT_BYTES);
+        let mut slots = self.bytes.as_chunks_mut::<SLOT_BYTES>().0.iter_mut();
         let mut buffers: [IoSliceMut<'_>; RECEIVE_BATCH_SIZE] =
-            std::array::from_fn(|_| IoSliceMut::new(slots.next().unwrap_or_default()));
+            std::array::from_fn(|_| IoSliceMut::new(slots.next().map_or(&mut [], |slot| slot)));
         self.filled =
             from.offloads.recv((&from.socket).into(), &mut buffers, &mut self.datagrams).unwrap_or(0);
         self.filled == RECEIVE_BATCH_SIZE
@@ -116,7 +116,8 @@ impl ReceiveBuffers {
 
     /// Calls `deliver` with each packet and its source address.
     pub(crate) fn for_each_packet(&self, mut deliver: impl FnMut(SocketAddr, BytesMut)) {
-        for (datagram, slot) in self.datagrams[..self.filled].iter().zip(self.bytes.chunks_exact(SLOT_BYTES))
+        for (datagram, slot) in
+            self.datagrams[..self.filled].iter().zip(self.bytes.as_chunks::<SLOT_BYTES>().0)
         {
             let mut gso_batch = BytesMut::from(&slot[..datagram.len]);
             while datagram.stride > 0 && gso_batch.len() > datagram.stride {

@@ -99,10 +99,8 @@ pub(crate) fn client(
 
 fn endpoint_seed(seed: u64) -> [u8; 32] {
     let mut bytes = [0; 32];
-    for (index, word) in bytes.chunks_exact_mut(8).enumerate() {
-        word.copy_from_slice(
-            &derive_seed(seed ^ (index as u64 + 1) << 56, RandomStream::Network, None).to_le_bytes(),
-        );
+    for (index, word) in bytes.as_chunks_mut().0.iter_mut().enumerate() {
+        *word = derive_seed(seed ^ (index as u64 + 1) << 56, RandomStream::Network, None).to_le_bytes();
     }
     bytes
 }

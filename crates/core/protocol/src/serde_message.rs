@@ -1,5 +1,6 @@
 //! A ready-made [`Wire`] implementation for serde types.
 
+use postcard::DeserializerError;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use crate::{DecodeError, MessageSizes, NodeId, WIRE_ID_BYTES, Wire};
@@ -10,23 +11,22 @@ pub trait SerdeMessage: Serialize + DeserializeOwned {}
 impl<M: SerdeMessage> Wire for M {
     fn encode(&self, out: &mut Vec<u8>) -> MessageSizes {
         let before = out.len();
-        *out = postcard::to_extend(self, std::mem::take(out)).expect("lists have a known length");
+        postcard::to_extend(self, out).expect("lists have a known length");
         let payload = out.len() - before;
         MessageSizes { payload, compressed: payload }
     }
 
     fn sizes(&self) -> MessageSizes {
-        let payload = postcard::experimental::serialized_size(self).expect("lists have a known length");
+        let payload = postcard::serialized_size(self).expect("lists have a known length");
         MessageSizes { payload, compressed: payload }
     }
 
     fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        match postcard::take_from_bytes(bytes) {
-            Ok((message, [])) => Ok(message),
-            Ok(_) => Err(DecodeError::Trailing),
-            Err(postcard::Error::DeserializeUnexpectedEnd) => Err(DecodeError::Truncated),
-            Err(_) => Err(DecodeError::Range),
-        }
+        postcard::from_bytes_exact(bytes).map_err(|error| match error {
+            DeserializerError::TrailingBytes => DecodeError::Trailing,
+            DeserializerError::Decode(postcard::DecodeError::Pop(_)) => DecodeError::Truncated,
+            _ => DecodeError::Range,
+        })
     }
 }
 

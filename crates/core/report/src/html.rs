@@ -11,7 +11,7 @@ mod report;
 mod table;
 
 use base64::{Engine, prelude::BASE64_STANDARD};
-use maud::{DOCTYPE, Markup, PreEscaped, html};
+use maud::{DOCTYPE, Html, html};
 use ring::digest::{SHA256, digest};
 use rumormill_results::{Invocation, is_hidden, text::unbreakable_words};
 
@@ -43,13 +43,13 @@ pub fn embedded_invocation(page: &str) -> Option<Invocation> {
 #[derive(Default)]
 struct Page {
     /// The charts or tables that answer the question.
-    lead: Markup,
+    lead: Html,
     /// What follows the warnings.
-    body: Markup,
+    body: Html,
     /// The [`folded`] sections at the end.
-    folds: Markup,
+    folds: Html,
     /// The progress bar, if the command is still running.
-    progress: Option<Markup>,
+    progress: Option<Html>,
 }
 
 impl Page {
@@ -75,20 +75,20 @@ impl Page {
                     };
                     link rel="icon" href="data:,";
                     title { (status) " " (without_hidden(&layout.title)) }
-                    style { (PreEscaped(stylesheet())) (PreEscaped(STYLE)) }
+                    style { (Html::from_already_escaped(stylesheet())) (Html::from_already_escaped_const(STYLE)) }
                 }
                 body {
-                    main { (PreEscaped(without_hidden(&self.content(layout, &status).into_string()))) }
+                    main { (Html::from_already_escaped(without_hidden(&self.content(layout, &status).into_string()))) }
                     div id="cursor" hidden {}
                     table id="tooltip" hidden {}
-                    script { (PreEscaped(script)) }
+                    script { (Html::from_already_escaped(script)) }
                 }
             }
         };
         page.into_string() + "\n"
     }
 
-    fn content(&self, layout: &Layout, status: &str) -> Markup {
+    fn content(&self, layout: &Layout, status: &str) -> Html {
         let Invocation { command, started_at, .. } = &layout.invocation;
         let passed: Vec<_> =
             layout.notices().into_iter().filter(|notice| notice.tone == Tone::Good).collect();
@@ -120,7 +120,7 @@ impl Page {
     }
 }
 
-fn notices(layout: &Layout, tone: Tone) -> Markup {
+fn notices(layout: &Layout, tone: Tone) -> Html {
     let lines: Vec<_> = layout.notices().into_iter().filter(|notice| notice.tone == tone).collect();
     html! {
         @if !lines.is_empty() {
@@ -141,7 +141,7 @@ const fn tone_class(tone: Option<Tone>) -> &'static str {
 }
 
 /// A card with tables and facts, or nothing if it would be empty.
-fn blocks_card(blocks: &[Block]) -> Markup {
+fn blocks_card(blocks: &[Block]) -> Html {
     let content = html! {
         @for block in blocks {
             @match block {
@@ -151,15 +151,15 @@ fn blocks_card(blocks: &[Block]) -> Markup {
             }
         }
     };
-    html! { @if !content.0.is_empty() { section.card { (content) } } }
+    unless_empty(content, |content| html! { section.card { (content) } })
 }
 
-fn facts(facts: &[Fact]) -> Markup {
+fn facts(facts: &[Fact]) -> Html {
     html! { @for fact in facts { div { dt { (fact.label) } dd { (prose(&fact.text)) } } } }
 }
 
 /// Text that doesn't wrap between a number and its unit. Unlike no-break spaces, spans keep it searchable.
-fn prose(text: &str) -> Markup {
+fn prose(text: &str) -> Html {
     html! {
         @for (index, words) in unbreakable_words(text).iter().enumerate() {
             @if index > 0 { " " }
@@ -169,8 +169,13 @@ fn prose(text: &str) -> Markup {
 }
 
 /// A section that opens on click, or nothing if it would be empty.
-fn folded(title: &str, content: Markup) -> Markup {
-    html! { @if !content.0.is_empty() { details { summary { (title) } (content) } } }
+fn folded(title: &str, content: Html) -> Html {
+    unless_empty(content, |content| html! { details { summary { (title) } (content) } })
+}
+
+fn unless_empty(content: Html, wrap: impl FnOnce(Html) -> Html) -> Html {
+    let content = content.into_string();
+    if content.is_empty() { Html::default() } else { wrap(Html::from_already_escaped(content)) }
 }
 
 /// Replaces control and invisible characters, except newlines, with spaces.

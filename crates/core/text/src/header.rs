@@ -12,7 +12,7 @@ use crate::{
 };
 
 /// In the order in which they are tried.
-const SEPARATORS: [u8; 4] = [b'|', b'\t', b';', b','];
+const SEPARATORS: [u8; 4] = *b"|\t;,";
 
 /// How many rows of text may precede the header, apart from comments.
 const MAX_TITLE_ROWS: usize = 100;

@@ -125,7 +125,7 @@ pub struct IrohMessage {
 
 impl IrohMessage {
     fn new(message: Message<Peer>) -> Option<Self> {
-        let encoded = postcard::to_stdvec(&message).ok()?;
+        let encoded = postcard::to_vec(&message).ok()?;
         // The message variants are private, so read their tags from the encoding.
         let category = match encoded[..] {
             [0, 0 | 1 | 4, ..] => MessageCategory::Hello,
@@ -145,7 +145,7 @@ impl IrohMessage {
 impl Wire for IrohMessage {
     fn encode(&self, out: &mut Vec<u8>) -> MessageSizes {
         out.extend_from_slice(&((self.bytes - PREFIX_BYTES) as u32).to_be_bytes());
-        out.extend(postcard::to_stdvec(&self.message).expect("`new` already encoded this message"));
+        out.extend(postcard::to_vec(&self.message).expect("`new` already encoded this message"));
         self.sizes()
     }
 

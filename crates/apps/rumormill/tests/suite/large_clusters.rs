@@ -85,7 +85,7 @@ fn a_command_stops_before_memory_runs_out_and_keeps_its_finished_runs() {
     std::fs::write(dir.path().join("case.toml"), scenario).expect("writable");
 
     let script =
-        "ulimit -v 500000 && exec \"$0\" run case.toml --nodes 10,1500 --runs 1 --jobs 1 --force --out out";
+        "ulimit -v 500000 && exec \"$0\" run case.toml --nodes 10,2000 --runs 1 --jobs 1 --force --out out";
     let mut shell = crate::process::clean_command("sh");
     shell.current_dir(dir.path()).args(["-c", script, crate::support::binary()]);
     let printed = normalized_stdout(&mut shell, 3);

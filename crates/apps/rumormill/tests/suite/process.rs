@@ -67,7 +67,7 @@ pub(crate) fn parse_pid(text: &str) -> Pid {
 /// Whether a process exists and isn't a zombie.
 pub(crate) fn is_running(pid: Pid) -> bool {
     let pid = sysinfo::Pid::from_u32(pid.as_raw_pid().unsigned_abs());
-    let mut system = System::new();
+    let mut system = System::new().expect("a supported system");
     system.refresh_processes_specifics(ProcessesToUpdate::Some(&[pid]), true, ProcessRefreshKind::nothing());
     system
         .process(pid)

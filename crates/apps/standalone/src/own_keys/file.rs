@@ -2,7 +2,6 @@
 
 use std::{
     io,
-    panic::{AssertUnwindSafe, catch_unwind},
     path::{Path, PathBuf},
 };
 
@@ -40,17 +39,16 @@ impl KeyFile {
     /// Verifies the file's checksums, and returns its generation and its records.
     pub(crate) fn load(&mut self, id: u16) -> Result<(u32, Records), Error> {
         let path = &self.path;
-        // redb reads a few pages before it can verify them, and panics on some kinds of damage.
-        match catch_unwind(|| read(path)) {
-            Ok(Ok((_, (owner, _), _))) if owner != id => Err(Error::ForeignKeys(path.clone(), owner)),
-            Ok(Ok((database, (_, generation), records))) => {
+        match read(path) {
+            Ok((_, (owner, _), _)) if owner != id => Err(Error::ForeignKeys(path.clone(), owner)),
+            Ok((database, (_, generation), records)) => {
                 self.database = Some(database);
                 Ok((generation, records))
             }
-            Ok(Err(redb::Error::Io(error))) if error.raw_os_error().is_some() => {
+            Err(redb::Error::Io(error)) if error.raw_os_error().is_some() => {
                 Err(Error::failed_to(format!("read {}", path.display()))(error))
             }
-            Ok(Err(_)) | Err(_) => Err(Error::DamagedKeys(path.clone())),
+            Err(_) => Err(Error::DamagedKeys(path.clone())),
         }
     }
 
@@ -87,19 +85,15 @@ impl KeyFile {
             self.database = Some(database);
             Ok(())
         };
-        let outcome =
-            catch_unwind(AssertUnwindSafe(attempt)).map_err(|_| io::Error::other("the file is damaged"))?;
-        outcome.map_err(to_io)
+        attempt().map_err(to_io)
     }
 }
 
 fn read(path: &Path) -> Result<(Database, (u16, u32), Records), redb::Error> {
-    let mut database = builder().open(path)?;
-    database.check_integrity()?;
-
+    let database = builder().open(path)?;
     let transaction = database.begin_read()?;
-    let owner = transaction.open_table(OWNER)?.get(())?;
-    let owner = owner.ok_or_else(|| io::Error::from(io::ErrorKind::InvalidData))?.value();
+    let owner = transaction.open_table(OWNER)?.get(())?.map(|owner| owner.value());
+    let owner = owner.ok_or_else(|| io::Error::from(io::ErrorKind::InvalidData))?;
     let mut records = Records::default();
     for row in transaction.open_table(RECORDS)?.iter()? {
         let (key, record) = row?;
@@ -111,7 +105,7 @@ fn read(path: &Path) -> Result<(Database, (u16, u32), Records), redb::Error> {
 
 fn builder() -> Builder {
     let mut builder = Builder::new();
-    builder.set_cache_size(CACHE_BYTES);
+    builder.set_cache_size(CACHE_BYTES).set_check_integrity_on_open(true);
     builder
 }
 

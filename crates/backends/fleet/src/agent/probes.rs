@@ -235,8 +235,8 @@ impl ProbeState {
     fn send(&self, address: SocketAddr, body: Body) {
         let is_padded = matches!(body, Body::Hello { kind, .. } if kind != HelloKind::Small);
         let packet = Packet { token: self.plan.token, sender: self.plan.own_index, body };
-        let mut bytes =
-            postcard::to_extend(&packet, PREFIX.to_vec()).expect("probe packets always serialize");
+        let mut bytes = PREFIX.to_vec();
+        postcard::to_extend(&packet, &mut bytes).expect("probe packets always serialize");
         if is_padded {
             bytes.resize(MAX_PACKET_BYTES as usize, 0);
         }

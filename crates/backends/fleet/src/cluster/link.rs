@@ -183,7 +183,7 @@ impl AgentHandle {
 
     /// Returns `None` if the answer is not valid.
     fn take_response(&mut self, id: QueryId, response: QueryResponse) -> Option<()> {
-        if postcard::to_stdvec(&response).ok()?.len() > self.awaited.remove(&id)? {
+        if postcard::to_vec(&response).ok()?.len() > self.awaited.remove(&id)? {
             return None;
         }
 

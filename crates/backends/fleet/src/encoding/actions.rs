@@ -166,8 +166,8 @@ mod tests {
         for (at, action) in all.iter().enumerate() {
             actions.push(at as u64, NodeId(7), action.clone());
         }
-        let bytes = postcard::to_stdvec(&actions.take().expect("actions were added"))
-            .expect("value should serialize");
+        let bytes =
+            postcard::to_vec(&actions.take().expect("actions were added")).expect("value should serialize");
         assert!(actions.take().is_none());
 
         let encoding: EncodedActions = postcard::from_bytes(&bytes).expect("encoded data should decode");
@@ -191,8 +191,8 @@ mod tests {
             actions.push(123_456_789_012, NodeId(node), Action::Impair { fault: 0, impairment });
         }
 
-        let bytes = postcard::to_stdvec(&actions.take().expect("actions were added"))
-            .expect("value should serialize");
+        let bytes =
+            postcard::to_vec(&actions.take().expect("actions were added")).expect("value should serialize");
         assert!(bytes.len() < 10_000 * 30, "{}", bytes.len());
     }
 }

@@ -94,7 +94,7 @@ mod tests {
     }
 
     fn round_trip(events: Vec<TimedEvent>) -> (usize, Vec<TimedEvent>) {
-        let bytes = postcard::to_stdvec(&EncodedEvents::from_events(events)).expect("value should serialize");
+        let bytes = postcard::to_vec(&EncodedEvents::from_events(events)).expect("value should serialize");
         let encoding: EncodedEvents = postcard::from_bytes(&bytes).expect("encoded data should decode");
         (bytes.len(), encoding.read().expect("encoded data should decode"))
     }

@@ -3,8 +3,10 @@
 use std::{
     borrow::Cow,
     collections::{BTreeMap, BTreeSet},
+    convert::Infallible,
 };
 
+use postcard::SerializerError;
 use rumormill_coordinator::{DeliveryBatch, TimedEvent};
 use rumormill_protocol::{Dot, Event, NodeId, Time};
 use serde::{Deserialize, Serialize};
@@ -45,10 +47,13 @@ struct BatchKey {
 ///
 /// # Errors
 /// Fails if an event cannot be serialized.
-pub fn encode_report(events: &[TimedEvent], uses_batches: bool) -> postcard::Result<Vec<Vec<u8>>> {
+pub fn encode_report(
+    events: &[TimedEvent],
+    uses_batches: bool,
+) -> Result<Vec<Vec<u8>>, SerializerError<Infallible, Infallible>> {
     // An empty report still advances the watermark.
     let parts = events.chunks(MAX_EVENTS).chain(events.is_empty().then_some(events));
-    parts.map(|part| postcard::to_stdvec(&EncodedReport::new(part, uses_batches))).collect()
+    parts.map(|part| postcard::to_vec(&EncodedReport::new(part, uses_batches))).collect()
 }
 
 impl EncodedReport<'_> {

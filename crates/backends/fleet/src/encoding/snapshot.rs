@@ -136,7 +136,7 @@ mod tests {
             snapshot.stalls.push(Stall { began: Time(second), lasted: Duration::from_secs(second) });
             snapshot.interface = Some(InterfaceCounter { wire_bytes: 5 * second, is_shared: true });
 
-            let bytes = postcard::to_stdvec(&writer.write(snapshot.clone())).expect("value should serialize");
+            let bytes = postcard::to_vec(&writer.write(snapshot.clone())).expect("value should serialize");
             assert!(bytes.len() < 100 * 30, "{}", bytes.len());
             assert!(reader.apply(postcard::from_bytes(&bytes).expect("encoded data should decode")));
 

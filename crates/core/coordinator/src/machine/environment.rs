@@ -18,7 +18,7 @@ pub fn environment() -> Environment {
         rustc: env!("RUMORMILL_RUSTC").to_owned(),
         optimized: env!("RUMORMILL_OPTIMIZED") == "true",
         os: format!("{OS} {ARCH}"),
-        kernel: System::kernel_version().unwrap_or_else(unknown),
+        kernel: System::kernel_version().unwrap_or_else(|_| unknown()),
         cpu_model: cpu_model().unwrap_or_else(unknown),
         cores: thread::available_parallelism()
             .map_or(0, |cores| u32::try_from(cores.get()).unwrap_or(u32::MAX)),
@@ -33,17 +33,17 @@ pub fn environment() -> Environment {
 
 /// The number of cores in this machine, including those that this process may not use.
 pub fn machine_cores() -> u32 {
-    u32::try_from(processors().cpus().len()).unwrap_or(u32::MAX)
+    processors().map_or(0, |system| u32::try_from(system.cpus().len()).unwrap_or(u32::MAX))
 }
 
-fn processors() -> System {
-    let mut system = System::new();
+fn processors() -> Option<System> {
+    let mut system = System::new().ok()?;
     system.refresh_cpu_list(CpuRefreshKind::nothing());
-    system
+    Some(system)
 }
 
 fn cpu_model() -> Option<String> {
-    processors().cpus().iter().map(|cpu| cpu.brand().to_owned()).find(|brand| !brand.is_empty())
+    processors()?.cpus().iter().map(|cpu| cpu.brand().to_owned()).find(|brand| !brand.is_empty())
 }
 
 fn unknown() -> String {

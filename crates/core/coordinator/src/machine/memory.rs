@@ -19,9 +19,12 @@ const ARENA_BYTES: u64 = 128 << 20;
 /// Free address space counts if it has gaps of this size.
 const PROBE_BYTES: usize = 8 << 20;
 
+/// Once no further arena fits, the allocator maps each page by itself, and address space goes much faster than memory.
+const SPARE_ADDRESS_BYTES: u64 = 32 << 20;
+
 /// The machine's current memory figures, or `None` if the system doesn't report them.
 pub(super) fn figures() -> Option<System> {
-    let mut system = System::new();
+    let mut system = System::new().ok()?;
     system.refresh_memory();
     (system.total_memory() > 0).then_some(system)
 }
@@ -78,14 +81,19 @@ fn address_space_headroom_bytes() -> Option<u64> {
     Some(limit_bytes.saturating_sub(used_bytes + ARENA_BYTES))
 }
 
+/// Whether `ulimit -v` applies, which a process can reach without using more memory.
+pub(super) fn has_address_limit() -> bool {
+    getrlimit(Resource::As).current.is_some()
+}
+
 /// Whether `ulimit -v` lets us allocate this much. Only the allocator knows how much of its address space is free.
 fn has_address_space(bytes: u64) -> bool {
-    if getrlimit(Resource::As).current.is_none() {
+    if !has_address_limit() {
         return true;
     }
 
     let mut pieces = Vec::new();
-    for _ in 0..bytes.div_ceil(PROBE_BYTES as u64) {
+    for _ in 0..(bytes + SPARE_ADDRESS_BYTES).div_ceil(PROBE_BYTES as u64) {
         let mut piece = Vec::<u8>::new();
         if piece.try_reserve_exact(PROBE_BYTES).is_err() {
             return false;

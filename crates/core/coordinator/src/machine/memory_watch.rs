@@ -61,7 +61,9 @@ impl MemoryWatch {
 
     fn is_short(&mut self, needed_bytes: u64) -> bool {
         let resident_bytes = memory::resident_bytes();
-        if resident_bytes.is_some_and(|bytes| bytes + needed_bytes < self.checked_bytes + MIN_GROWTH_BYTES) {
+        let is_steady =
+            resident_bytes.is_some_and(|bytes| bytes + needed_bytes < self.checked_bytes + MIN_GROWTH_BYTES);
+        if is_steady && !memory::has_address_limit() {
             return false;
         }
 

@@ -27,7 +27,8 @@ impl<T: Serialize + DeserializeOwned + 'static> Spool<T> {
 
     pub(super) fn push(&mut self, item: &T) -> io::Result<()> {
         // Most events fit, so the vector rarely grows.
-        let encoded = postcard::to_extend(item, Vec::with_capacity(256)).map_err(io::Error::other)?;
+        let mut encoded = Vec::with_capacity(256);
+        postcard::to_extend(item, &mut encoded).map_err(io::Error::other)?;
         self.0.write_all(&encoded.len().to_le_bytes())?;
         self.0.write_all(&encoded)
     }

@@ -1,6 +1,6 @@
 //! Places charts on the page.
 
-use maud::{Markup, PreEscaped, html};
+use maud::{Html, html};
 
 use crate::chart::{Chart, Drawing, Size, color};
 
@@ -13,7 +13,7 @@ pub(super) fn card_width(abreast: usize) -> f64 {
 }
 
 /// Lays out charts in cards side by side, skipping those without data.
-pub(super) fn chart_grid(drawings: &[Drawing<'_>]) -> Markup {
+pub(super) fn chart_grid(drawings: &[Drawing<'_>]) -> Html {
     let drawings: Vec<_> = drawings.iter().filter(|draw| draw(Size::SMALL).is_some()).collect();
     let abreast = if drawings.len() == 4 { 2 } else { drawings.len().clamp(1, 3) };
     let size = Size { width: card_width(abreast), height: 270.0 };
@@ -23,21 +23,21 @@ pub(super) fn chart_grid(drawings: &[Drawing<'_>]) -> Markup {
 }
 
 /// A card with a chart, or nothing if it has no data.
-pub(super) fn chart_card(draw: &dyn Fn(Size) -> Option<Chart>, size: Size) -> Markup {
-    let Some((wide, narrow)) = draw(size).zip(draw(size.narrow())) else { return Markup::default() };
+pub(super) fn chart_card(draw: &dyn Fn(Size) -> Option<Chart>, size: Size) -> Html {
+    let Some((wide, narrow)) = draw(size).zip(draw(size.narrow())) else { return Html::default() };
     html! { figure.card data-chart=(wide.kind) { (titled(&wide, &narrow)) } }
 }
 
-pub(super) fn titled(wide: &Chart, narrow: &Chart) -> Markup {
+pub(super) fn titled(wide: &Chart, narrow: &Chart) -> Html {
     html! { (heading(&wide.title, &wide.subtitle)) (versions(wide, narrow)) }
 }
 
-pub(super) fn heading(title: &str, subtitle: &str) -> Markup {
+pub(super) fn heading(title: &str, subtitle: &str) -> Html {
     html! { h2 { (title) " " small { (subtitle) } } }
 }
 
 /// Includes a wide and a narrow version of a chart, so that CSS can show whichever fits.
-pub(super) fn versions(wide: &Chart, narrow: &Chart) -> Markup {
+pub(super) fn versions(wide: &Chart, narrow: &Chart) -> Html {
     html! {
         @for (class, chart) in [("wide", wide), ("narrow", narrow)] {
             div class=(class) {
@@ -48,7 +48,7 @@ pub(super) fn versions(wide: &Chart, narrow: &Chart) -> Markup {
                     }
                 }
                 // The chart has already escaped its text.
-                (PreEscaped(chart.svg.finish(&chart.title)))
+                (Html::from_already_escaped(chart.svg.finish(&chart.title)))
                 p.note { (chart.captions.join(" ")) }
             }
         }

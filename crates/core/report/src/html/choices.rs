@@ -1,7 +1,7 @@
 //! The bandwidth of each choice of a setting, with a card per variant.
 
 use itertools::Itertools;
-use maud::{Markup, html};
+use maud::{Html, html};
 use rumormill_results::{Parameter, Row, Summary, metric, text::list, units};
 
 use super::{
@@ -14,7 +14,7 @@ use crate::{
     layout::{Cell, Ratios, with_warning_markers},
 };
 
-pub(super) fn choices(answer: &Answer<'_>, axis: &Parameter) -> Markup {
+pub(super) fn choices(answer: &Answer<'_>, axis: &Parameter) -> Html {
     let summary = answer.summary;
     let mut others = summary.parameters();
     others.retain(|other| other.key != axis.key);
@@ -54,7 +54,7 @@ pub(super) fn choices(answer: &Answer<'_>, axis: &Parameter) -> Markup {
     }
 }
 
-fn bar(row: &Row, largest: f64) -> Markup {
+fn bar(row: &Row, largest: f64) -> Html {
     let percent = 100.0 * row.metrics.or_zero(metric::BANDWIDTH) / largest;
     html! {
         div style=(format!("width: {percent:.1}%")) {
@@ -64,7 +64,7 @@ fn bar(row: &Row, largest: f64) -> Markup {
 }
 
 /// The change from the first of `rows`, which is bold if the runs show a difference.
-fn change(summary: &Summary, rows: &[&Row], row: &Row, ratio: Option<f64>) -> Markup {
+fn change(summary: &Summary, rows: &[&Row], row: &Row, ratio: Option<f64>) -> Html {
     let baseline = rows[0];
     let change = Change::between(summary, [baseline, row], metric::BANDWIDTH, rows.len() - 1);
     let text = ratio.map(|ratio| units::change(ratio - 1.0)).unwrap_or_default();

@@ -1,6 +1,6 @@
 //! The main figures: cards for a single row, a scoreboard for several, and where their bytes go.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use rumormill_results::{Metric, Report, Row, Statistic, Summary, Unit, metric, units};
 
 use super::{
@@ -28,7 +28,7 @@ pub(super) const PARTS: [&str; 3] = ["Values", "Versions", "Transport and member
 const PART_TYPES: [&[&str]; 2] = [&["full-state", "delta"], &["digest", "announce", "pull"]];
 
 /// The distributions get large cards, and other metrics small ones. The line with the main metric comes first.
-pub(super) fn cards(report: &Report, answer: &Answer<'_>, row: &Row) -> Markup {
+pub(super) fn cards(report: &Report, answer: &Answer<'_>, row: &Row) -> Html {
     let has_histogram = |metric: Metric| match report.histograms.first() {
         Some(all) if all.iter().next().is_some() => all.get(metric).is_some(),
         _ => true,
@@ -52,7 +52,7 @@ pub(super) fn cards(report: &Report, answer: &Answer<'_>, row: &Row) -> Markup {
 }
 
 /// A value, with its histogram and its tail if it has a `size` for them.
-fn card(report: &Report, row: &Row, metric: Metric, size: Option<Size>) -> Markup {
+fn card(report: &Report, row: &Row, metric: Metric, size: Option<Size>) -> Html {
     let draw = |size| column(report, metric, RowLabels::Marker, size);
     let charts = size.and_then(|size| draw(size).zip(draw(size.narrow())));
     let titles = charts.clone().map_or_else(|| Chart::of("", metric), |(wide, _)| wide);
@@ -68,7 +68,7 @@ fn card(report: &Report, row: &Row, metric: Metric, size: Option<Size>) -> Marku
     }
 }
 
-fn tail(summary: &Summary, row: &Row, metric: Metric) -> Markup {
+fn tail(summary: &Summary, row: &Row, metric: Metric) -> Html {
     html! {
         dl.stats {
             @for statistic in TAILS {
@@ -85,7 +85,7 @@ fn tail(summary: &Summary, row: &Row, metric: Metric) -> Markup {
 }
 
 /// The first metrics stand next to a column of names, and any others repeat the names.
-pub(super) fn scoreboard(report: &Report, answer: &Answer<'_>, metrics: &[Metric]) -> Markup {
+pub(super) fn scoreboard(report: &Report, answer: &Answer<'_>, metrics: &[Metric]) -> Html {
     let (errors, metrics): (Vec<Metric>, Vec<_>) = metrics.iter().partition(|metric| metric.is_error_count());
     let (leading, others) = metrics.split_at(metrics.len().min(LEADING));
     let size = |columns: usize, height| Size {
@@ -119,7 +119,7 @@ pub(super) fn scoreboard(report: &Report, answer: &Answer<'_>, metrics: &[Metric
 }
 
 /// Lists only the rows that have errors.
-fn error_table(answer: &Answer<'_>, errors: &[Metric]) -> Markup {
+fn error_table(answer: &Answer<'_>, errors: &[Metric]) -> Html {
     let all = Vec::from_iter(&answer.summary.rows);
     let mut table = rows::table(answer, &all, errors);
     let mut are_affected = all.iter().map(|row| errors.iter().any(|&metric| row.metrics.count(metric) > 0));
@@ -148,7 +148,7 @@ pub(super) fn parts(row: &Row) -> Option<[Part; 3]> {
     (row.metrics.exact(metric::BANDWIDTH)? > 0.0).then_some(parts)
 }
 
-pub(super) fn bytes_card(report: &Report) -> Option<Markup> {
+pub(super) fn bytes_card(report: &Report) -> Option<Html> {
     let rows: Vec<_> =
         entries(report).into_iter().filter_map(|entry| Some((parts(entry.row)?, entry))).collect();
     let (first, _) = rows.first()?;
@@ -176,7 +176,7 @@ pub(super) fn bytes_card(report: &Report) -> Option<Markup> {
     })
 }
 
-pub(super) fn stacked_bar(parts: &[Part], has_labels: bool) -> Markup {
+pub(super) fn stacked_bar(parts: &[Part], has_labels: bool) -> Html {
     let total: f64 = parts.iter().map(|part| part.bytes_per_second).sum();
     html! {
         div.bar {

@@ -1,7 +1,7 @@
 //! Chooses the charts and tables for each kind of result.
 
 use itertools::Itertools;
-use maud::{Markup, PreEscaped, html};
+use maud::{Html, html};
 use rumormill_results::{Metric, Parameter, Report, Summary, metric, redact_line};
 
 use super::{
@@ -99,12 +99,12 @@ fn curves_page(report: &Report, answer: &Answer<'_>, axis: &Parameter, layout: &
     }
 }
 
-fn curve_grid(summary: &Summary, axis: &Parameter, metrics: &[Metric]) -> Markup {
+fn curve_grid(summary: &Summary, axis: &Parameter, metrics: &[Metric]) -> Html {
     chart_grid(&Vec::from_iter(metrics.iter().flat_map(|&metric| curves(summary, axis, metric))))
 }
 
 /// The histograms, and the curves of the metrics that aren't `shown` already.
-fn sweep_folds(report: &Report, answer: &Answer<'_>, shown: &[Metric]) -> Markup {
+fn sweep_folds(report: &Report, answer: &Answer<'_>, shown: &[Metric]) -> Html {
     let others: Vec<_> = varying_metrics(&report.summary).filter(|metric| !shown.contains(metric)).collect();
     let curves =
         Parameter::axis(&report.summary.parameters()).map(|axis| curve_grid(&report.summary, axis, &others));
@@ -112,7 +112,7 @@ fn sweep_folds(report: &Report, answer: &Answer<'_>, shown: &[Metric]) -> Markup
 }
 
 /// The trade-off next to its rows, starting with the cheapest that passes.
-fn ranking(answer: &Answer<'_>, traded: [Metric; 2]) -> Markup {
+fn ranking(answer: &Answer<'_>, traded: [Metric; 2]) -> Html {
     let summary = answer.summary;
     let mut rows = Vec::from_iter(&summary.rows);
     rows.sort_by_key(|row| (row.status, row.metrics.count(metric::BANDWIDTH)));
@@ -141,18 +141,18 @@ fn load_page(summary: &Summary, layout: &Layout) -> Page {
     Page { lead: chart_grid(&charts), body: blocks_card(&layout.blocks), folds, progress: None }
 }
 
-pub(super) fn timeline(timeline: &Timeline) -> Markup {
+pub(super) fn timeline(timeline: &Timeline) -> Html {
     chart_card(&|size| timeline.draw(size), Size { width: card_width(1), height: 0.0 })
 }
 
-fn histograms(report: &Report, answer: &Answer<'_>) -> Markup {
+fn histograms(report: &Report, answer: &Answer<'_>) -> Html {
     let mut metrics = Vec::from(MAIN_HISTOGRAMS);
     metrics.retain(|&metric| report.histograms.iter().any(|all| all.get(metric).is_some()));
     html! { @if !metrics.is_empty() { (folded("Histograms", scoreboard(report, answer, &metrics))) } }
 }
 
 /// The scenario that all rows share, or else that of each variant.
-fn scenarios(report: &Report) -> Markup {
+fn scenarios(report: &Report) -> Html {
     let listing =
         |toml: &str| html! { pre.scroll { @for line in toml.lines() { (redact_line(line)) "\n" } } };
     match &report.scenario_toml {
@@ -164,6 +164,8 @@ fn scenarios(report: &Report) -> Markup {
 }
 
 /// Escapes the characters that could end a script element.
-fn embedded_json(json: &str) -> Markup {
-    PreEscaped(json.trim_end().replace('<', "\\u003c").replace('>', "\\u003e").replace('&', "\\u0026"))
+fn embedded_json(json: &str) -> Html {
+    Html::from_already_escaped(
+        json.trim_end().replace('<', "\\u003c").replace('>', "\\u003e").replace('&', "\\u0026"),
+    )
 }

@@ -1,12 +1,12 @@
 //! Tables, including the confidence intervals that `diff` draws in them.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::tone_class;
 use crate::layout::{Interval, Table, TableRow};
 
 /// A table that scrolls sideways if it is too wide. A column with intervals is followed by their plot.
-pub(super) fn render(table: &Table) -> Markup {
+pub(super) fn render(table: &Table) -> Html {
     let first_interval = |column: usize| table.rows.iter().find_map(|row| row.cells.get(column)?.interval);
     let is_plotted: Vec<_> =
         (0..table.columns.len()).map(|column| first_interval(column).is_some()).collect();
@@ -30,7 +30,7 @@ pub(super) fn render(table: &Table) -> Markup {
     }
 }
 
-fn cells(row: &TableRow, is_plotted: &[bool]) -> Markup {
+fn cells(row: &TableRow, is_plotted: &[bool]) -> Html {
     html! {
         th scope="row" {
             @if let Some(tone) = row.tone { span.(tone_class(row.tone)) { (tone.symbol()) } "\u{a0}" }
@@ -49,12 +49,12 @@ fn cells(row: &TableRow, is_plotted: &[bool]) -> Markup {
     }
 }
 
-fn axis(reach: f64) -> Markup {
+fn axis(reach: f64) -> Html {
     let end = format!("{:.0}%", 100.0 * reach);
     html! { div { span { "−" (end) } span { "tolerated" } span { "+" (end) } } }
 }
 
-fn plot(Interval { estimate, ends, tolerance, reach }: Interval) -> Markup {
+fn plot(Interval { estimate, ends, tolerance, reach }: Interval) -> Html {
     let x = |change: f64| format!("{:.1}%", (50.0 + 50.0 * change / reach).clamp(0.0, 100.0));
     let tolerated = format!("{:.1}%", 100.0 * (tolerance / reach).min(1.0));
     html! {

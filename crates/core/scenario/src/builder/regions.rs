@@ -292,9 +292,9 @@ impl Regions {
         for part in parts.iter().unique_by(|part| part.quantity.key) {
             let key = part.quantity.key;
             let has = |from, to| self.paths.get(&(from, to)).is_some_and(|path| path.contains_key(key));
-            let mut pairs = self.sizes.keys().copied().tuple_combinations();
-            if let Some((first, second)) =
-                pairs.find(|&(first, second)| !has(first, second) && !has(second, first))
+            let mut pairs = self.sizes.keys().copied().array_combinations();
+            if let Some([first, second]) =
+                pairs.find(|&[first, second]| !has(first, second) && !has(second, first))
             {
                 let position = part.locate(Line::Region(first), Line::Region(second)).unwrap_or(part.corner);
                 let problem =

@@ -38,7 +38,7 @@ struct Writes {
     /// The highest announced counter.
     counter: u64,
     /// Peers that announced these writes, in the order we will try them.
-    sources: SmallVec<[Source; 1]>,
+    sources: SmallVec<Source, 1>,
     /// When the writes were first announced, or when one of them last arrived.
     since: Time,
     check_at: Time,
