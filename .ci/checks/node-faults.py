@@ -7,6 +7,7 @@ Needs root and nftables, and faketime for the cases about clocks. RUMORMILL name
 
 import argparse
 import collections
+import concurrent.futures
 import contextlib
 import glob
 import itertools
@@ -132,7 +133,12 @@ class Lab(Cluster):
         self.expected[slot, "rejected"] = None
 
     def pipeline(self, slot, requests):
-        """Sends (method, key) pairs on one connection, and counts the statuses."""
+        """Sends (method, key) pairs, and counts the statuses. Many connections share the disk's syncs."""
+        parts = [requests[first : first + 2000] for first in range(0, len(requests), 2000)]
+        with concurrent.futures.ThreadPoolExecutor(32) as pool:
+            return sum(pool.map(lambda part: self.send_in_order(slot, part), parts), collections.Counter())
+
+    def send_in_order(self, slot, requests):
         statuses = collections.Counter()
         with socket.create_connection(("127.0.0.1", 8000 + slot), timeout=30) as connection:
             for first in range(0, len(requests), 200):
