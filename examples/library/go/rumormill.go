@@ -1,5 +1,5 @@
 // An adapter that runs an unmodified Go library under rumormill, in virtual time. Copy this file next to your
-// main file. Requires Go 1.25.
+// main file. Requires Go 1.27.
 //
 //	func main() { Run(start, nil) }
 //

@@ -1,7 +1,7 @@
 package runtime
 
 import (
-	"internal/runtime/math"
+	"math/bits"
 	_ "unsafe"
 )
 
@@ -15,6 +15,6 @@ var runtimeRandom uint64 = 1
 //go:nosplit
 func nodesRand() uint64 {
 	runtimeRandom += 0xa0761d6478bd642f
-	hi, lo := math.Mul64(runtimeRandom, runtimeRandom^0xe7037ed1a0b428db)
+	hi, lo := bits.Mul64(runtimeRandom, runtimeRandom^0xe7037ed1a0b428db)
 	return hi ^ lo
 }

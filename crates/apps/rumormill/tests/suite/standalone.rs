@@ -138,6 +138,9 @@ fn nodes_share_values_and_notice_crashes_and_leaves() {
     assert_eq!(first.request("DELETE", "/kv/color", "").0, 204);
     second.wait_for(|_| (second.request("GET", "/kv/1/color", "").0 == 404).then_some(()));
 
+    // Only a neighbor can pass this on. Until a node has had one, nobody probes it.
+    assert_eq!(third.request("PUT", "/kv/last", "words").0, 204);
+    first.wait_for_value("/kv/65535/last", "words");
     first.wait_for_state(65_535, "alive");
     drop(third);
     first.wait_for_state(65_535, "dead");
