@@ -2,17 +2,23 @@
 //!
 //! A Hello has no room for the strategy, but its messages give it away to at least one end of a connection. That end
 //! then exchanges digests in both directions, which every strategy understands.
+//!
+//! A peer may not bridge at its end, and ignore our hashes. A node that compares hashes therefore also bridges to each peer
+//! that doesn't send any.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
     time::Duration,
 };
 
-use rumormill_node::{Body, Config, SyncStrategy};
+use rumormill_node::{Body, Config, Reconcile, SyncStrategy};
 use rumormill_protocol::{NodeId, Time};
 
 /// Digests don't reveal gaps in the writes of ended generations, so every so many exchanges list those too.
 const EXCHANGES_PER_INVENTORY: u32 = 16;
+
+/// A peer with our strategy nearly always compares hashes with us within this many sync intervals.
+const INTERVALS_WITHOUT_HASHES: u32 = 30;
 
 /// What to ask a peer for.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -31,6 +37,8 @@ pub(crate) struct Bridges {
 
 #[derive(Default)]
 struct Bridge {
+    /// When to start, as long as the peer hasn't shown its strategy.
+    unproven_until: Option<Time>,
     exchanges: u32,
     /// Whether we have asked for the peer's digest, which we answer with ours.
     is_waiting: bool,
@@ -47,10 +55,18 @@ impl Bridges {
         }
     }
 
+    pub(crate) fn connect(&mut self, now: Time, peer: NodeId) {
+        let compares_hashes = !self.ours.is_foreign(&Body::Reconcile(Reconcile::Done));
+        if compares_hashes {
+            let unproven_until = Some(now + self.interval * INTERVALS_WITHOUT_HASHES);
+            self.connected.insert(peer, Bridge { unproven_until, ..Bridge::default() });
+        }
+    }
+
     pub(crate) fn handle_message(&mut self, now: Time, from: NodeId, body: &Body) -> Option<Fetch> {
         if self.ours.is_foreign(body) {
             self.next_round = self.next_round.max(now);
-            self.connected.entry(from).or_default();
+            self.connected.entry(from).or_default().unproven_until = None;
             if self.logged.insert(from) {
                 tracing::warn!(
                     "node {} doesn't use this node's sync strategy `{}`, so the two exchange whole digests, which takes \
@@ -61,8 +77,15 @@ impl Bridges {
             }
         }
 
-        let bridge = self.connected.get_mut(&from).filter(|bridge| bridge.is_waiting)?;
-        let Body::Digest(_) = body else { return None };
+        let bridge = self.connected.get_mut(&from)?;
+        if matches!(body, Body::Reconcile(_)) && bridge.unproven_until.is_some() {
+            self.disconnect(from);
+            return None;
+        }
+        if !bridge.is_waiting || !matches!(body, Body::Digest(_)) {
+            return None;
+        }
+
         bridge.is_waiting = false;
         bridge.exchanges = (bridge.exchanges + 1) % EXCHANGES_PER_INVENTORY;
         Some(if bridge.exchanges == 1 { Fetch::AllWrites } else { Fetch::NewWrites })
@@ -73,7 +96,8 @@ impl Bridges {
     }
 
     pub(crate) fn deadline(&self) -> Option<Time> {
-        self.connected.values().any(|bridge| !bridge.is_waiting).then_some(self.next_round)
+        let first_due = self.connected.values().filter_map(Bridge::due_at).min()?;
+        Some(first_due.max(self.next_round))
     }
 
     /// Returns the peers to ask for their digests now.
@@ -83,9 +107,41 @@ impl Bridges {
         }
 
         self.next_round = now + self.interval;
-        let starts = |(peer, bridge): (&NodeId, &mut Bridge)| {
-            (!std::mem::replace(&mut bridge.is_waiting, true)).then_some(*peer)
-        };
-        self.connected.iter_mut().filter_map(starts).collect()
+        let mut peers = Vec::new();
+        for (peer, bridge) in &mut self.connected {
+            if bridge.due_at().is_some_and(|at| at <= now) {
+                bridge.is_waiting = true;
+                peers.push(*peer);
+            }
+        }
+        peers
+    }
+}
+
+impl Bridge {
+    /// From when it can take part in a round.
+    fn due_at(&self) -> Option<Time> {
+        (!self.is_waiting).then(|| self.unproven_until.unwrap_or_default())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn hash_strategies_bridge_to_the_peers_that_send_no_hashes() {
+        for (name, expected) in [("merkle", vec![NodeId(2)]), ("iblt", vec![NodeId(2)]), ("delta", vec![])] {
+            let sync = SyncStrategy::named(name).expect("a strategy");
+            let mut bridges = Bridges::new(&Config { sync, ..Config::default() });
+            bridges.connect(Time::ZERO, NodeId(2));
+            if name != "delta" {
+                bridges.connect(Time::ZERO, NodeId(1));
+                bridges.handle_message(Time::ZERO, NodeId(1), &Body::Reconcile(Reconcile::Root(7)));
+            }
+
+            assert_eq!(bridges.poll_round(Time::ZERO + Duration::from_secs(5)), []);
+            assert_eq!(bridges.poll_round(Time::ZERO + Duration::from_secs(60)), expected);
+        }
     }
 }

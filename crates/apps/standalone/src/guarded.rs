@@ -101,8 +101,10 @@ impl Protocol for GuardedNode {
             catch_up.disconnect(now, peer);
             self.joining_hellos.remove(&peer);
         }
-        if event == ConnectionEvent::Down {
-            self.bridges.disconnect(peer);
+        match event {
+            ConnectionEvent::Up => self.bridges.connect(now, peer),
+            ConnectionEvent::Down => self.bridges.disconnect(peer),
+            _ => {}
         }
         self.node.handle_connection_event(now, peer, event);
     }

@@ -154,7 +154,8 @@ impl QuicNode {
         if matches!(connection.state, QuicState::Dialing(_) | QuicState::Accepting(_)) {
             self.traffic_counters.handshakes_failed += 1;
         }
-        let (state, was_answered) = (connection.state, connection.quic.stats().udp_rx.datagrams > 0);
+        let state = connection.state;
+        let was_answered = connection.quic.stats().udp_rx.datagrams > 0;
         connection.close(self.clock.instant(now), reason);
 
         if let QuicState::Accepting(deadline) = state {
