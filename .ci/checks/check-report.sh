@@ -3,6 +3,7 @@
 # - Each result.json matches its schema.
 # - An independent implementation of HdrHistogram reads the histograms.
 # - A headless Chromium shows the report without errors, at two widths, in light and dark colors.
+# - The rows of a sweep open by keyboard and by mouse.
 # - rsvg-convert, CairoSVG and Chromium draw the charts in the same way.
 #
 # usage: check-report.sh [RUMORMILL]     RUMORMILL is the program [target/release/rumormill]
@@ -31,6 +32,7 @@ main() {
     run compare --on sim --nodes 20 --seconds 12 --repetitions 3 --threshold 'convergence <= 10s' --out "$home/seeds"
     run compare --on sim --nodes 5,10,20 --rate 1,10 --seconds 12 --repetitions 1 --out "$home/sweep"
     run run --on sim --nodes 20 --fanout 1,2,4 --interval 250ms,1s --threshold 'convergence-p99 < 2s' --out "$home/settings"
+    run run --on sim --nodes 10,20 --sync full,delta --preset partition --out "$home/rows"
     run run --on sim --out "$home/plain"
     run load --on sim --nodes 3,5 --seconds 10 --set network.rate=300kbit --out "$home/load"
     "$rumormill" diff "$home/seeds" --across variant=full,delta --out "$home/diff" >/dev/null
@@ -64,6 +66,7 @@ PYTHON
     "${pages[@]}" --charts trade-off "$home/settings"
     "${pages[@]}" --charts lines,load-throughput,load-latency "$home/load"
     "${pages[@]}" "$home/bare"
+    "$python" .ci/checks/rows-in-chromium.py ${SCREENSHOTS:+--screenshots "$SCREENSHOTS"} "$home/rows"
 
     local charts=()
     for run in compare faults many sweep settings load; do

@@ -1,6 +1,7 @@
 """Drives headless Chromium for the browser checks. Requires the Python package websocket-client."""
 
 import base64
+import contextlib
 import json
 import pathlib
 import re
@@ -8,6 +9,7 @@ import shutil
 import subprocess
 import sys
 import tempfile
+import time
 
 import websocket
 
@@ -85,6 +87,34 @@ class Browser:
         if "exceptionDetails" in evaluated:
             raise RuntimeError(f"the page cannot evaluate this: {evaluated['exceptionDetails']}")
         return evaluated["result"].get("value")
+
+    def wait_until(self, expression: str) -> None:
+        """Fails unless a JavaScript expression becomes true within a minute."""
+        deadline = time.monotonic() + 60
+        while time.monotonic() < deadline:
+            # Evaluation fails while the page is reloading.
+            with contextlib.suppress(RuntimeError):
+                if self.evaluate(f"Boolean({expression})"):
+                    return
+            time.sleep(0.05)
+        sys.exit(f"timed out waiting for {expression}; the page says:\n{self.evaluate('document.body.innerText')}")
+
+    def click(self, selector: str, hold_seconds: float = 0) -> None:
+        """Clicks the center of the first visible element that matches."""
+        element = f"[...document.querySelectorAll({json.dumps(selector)})].find(one => one.checkVisibility())"
+        self.evaluate(f"{element}.scrollIntoView({{block: 'center'}})")
+        x, y = self.evaluate(
+            f"(box => [box.x + box.width / 2, box.y + box.height / 2])({element}.getBoundingClientRect())"
+        )
+        self.call("Input.dispatchMouseEvent", type="mousePressed", x=x, y=y, button="left", clickCount=1)
+        time.sleep(hold_seconds)
+        self.call("Input.dispatchMouseEvent", type="mouseReleased", x=x, y=y, button="left", clickCount=1)
+
+    def press(self, key: str) -> None:
+        """Presses Tab or Enter."""
+        code, text = {"Tab": (9, ""), "Enter": (13, "\r")}[key]
+        self.call("Input.dispatchKeyEvent", type="keyDown", key=key, windowsVirtualKeyCode=code, text=text)
+        self.call("Input.dispatchKeyEvent", type="keyUp", key=key, windowsVirtualKeyCode=code)
 
     def errors(self, url: str) -> list[str]:
         """Returns the page's console messages, and its network requests outside of `url`."""

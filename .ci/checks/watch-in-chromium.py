@@ -38,38 +38,13 @@ CARDS = ["bandwidth-mean", "convergence-p50", "detection-p50"]
 UNITS = {"": 1, "B/s": 1, "kB/s": 1e3, "s": 1, "ms": 1e-3, "µs": 1e-6}
 
 
-def wait_for(browser: Browser, expression: str) -> None:
-    """Fails unless a JavaScript expression becomes true within a minute."""
-    deadline = time.monotonic() + 60
-    while time.monotonic() < deadline:
-        # Evaluation fails while the page is reloading.
-        with contextlib.suppress(RuntimeError):
-            if browser.evaluate(expression):
-                return
-        time.sleep(0.05)
-    sys.exit(
-        f"timed out waiting for {expression}; the page says:\n{browser.evaluate('document.body.innerText')}"
-    )
-
-
 def wait_for_text(browser: Browser, selector: str, pattern: str) -> None:
-    wait_for(browser, f"/{pattern}/.test(document.querySelector('{selector}').textContent)")
+    browser.wait_until(f"/{pattern}/.test(document.querySelector('{selector}').textContent)")
 
 
 def expect(condition, problem: str) -> None:
     if not condition:
         sys.exit(problem)
-
-
-def click(browser: Browser, selector: str) -> None:
-    """Clicks the center of an element."""
-    element = f"document.querySelector('{selector}')"
-    browser.evaluate(f"{element}.scrollIntoView({{block: 'nearest'}})")
-    x, y = browser.evaluate(
-        f"(box => [box.x + box.width / 2, box.y + box.height / 2])({element}.getBoundingClientRect())"
-    )
-    for kind in ("mousePressed", "mouseReleased"):
-        browser.call("Input.dispatchMouseEvent", type=kind, x=x, y=y, button="left", clickCount=1)
 
 
 @contextlib.contextmanager
@@ -99,7 +74,7 @@ def history(browser: Browser) -> list:
 
 def check_live_run(browser: Browser, url: str, screenshots: pathlib.Path | None) -> None:
     browser.open(url, 1280, "light")
-    wait_for(browser, f"{SAMPLES}.some(row => row[3] === 'measure')")
+    browser.wait_until(f"{SAMPLES}.some(row => row[3] === 'measure')")
     early = history(browser)
     wait_for_text(browser, TIMELINE, "crash of 1 node at 8 s")
     later = history(browser)
@@ -109,8 +84,8 @@ def check_live_run(browser: Browser, url: str, screenshots: pathlib.Path | None)
     expect(history(browser)[: len(later)] == later, "the reload lost history")
     expect(HOSTILE in browser.evaluate("document.querySelector('header').textContent"), "the name is missing")
 
-    click(browser, TIMELINE)
-    wait_for_text(browser, "#tooltip:not([hidden])", "offered.*p99.*bandwidth.*suspected.*CPU.*memory")
+    browser.click(TIMELINE)
+    wait_for_text(browser, "#tooltip:not([hidden])", "offered.*p99.*bandwidth.*busiest.*suspected.*CPU.*memory")
     if screenshots:
         browser.screenshot(screenshots / "watch.png", 1280)
     print("the timeline grows, shows the crash, survives a reload and has a tooltip")
@@ -127,6 +102,7 @@ def check_final_report(browser: Browser, url: str, out: pathlib.Path) -> None:
         shown = float(number) * UNITS[unit]
         expect(abs(shown - float(row[column])) <= 0.01 * shown, f"{column} is {shown}, not {row[column]}")
 
+    expect(str(out / "report.html") in browser.evaluate("document.body.innerText"), "the page doesn't say where it is")
     expect(browser.evaluate("typeof hacked") == "undefined", "the scenario's name ran a script")
     expect(not browser.errors(url), "\n".join(browser.errors(url)))
     print("the tab ends with the numbers of summary.csv, and the hostile name runs no script")
@@ -142,7 +118,7 @@ def check_hostile_result(browser: Browser, program: str, out: pathlib.Path) -> N
 
     url = (out / "report.html").as_uri()
     browser.open(url, 1280, "light")
-    click(browser, TIMELINE)
+    browser.click(TIMELINE)
     wait_for_text(browser, "#tooltip", "onerror")
     expect(name in browser.evaluate("document.title"), "the name is missing")
     expect(browser.evaluate("document.images.length") == 0, "the name became an element")
@@ -155,13 +131,27 @@ def check_legend(browser: Browser, url: str, screenshots: pathlib.Path | None) -
         return f"document.querySelector('{TIMELINE} path.{color}').checkVisibility()"
 
     browser.open(url, 1280, "dark")
-    wait_for(browser, f"{is_drawn('s2')} && {is_drawn('s0')}")
+    browser.wait_until(f"{is_drawn('s2')} && {is_drawn('s0')}")
     if screenshots:
         browser.screenshot(screenshots / "watch-parallel.png", 1280)
 
-    browser.evaluate("window.clicked = document.querySelector('.legend button'); clicked.click()")
-    wait_for(browser, f"!clicked.isConnected && !{is_drawn('s2')} && {is_drawn('s0')}")
-    print("the legend hides one of two parallel variants, also after an update")
+    # Updates arrive while the mouse button is down.
+    browser.click(".legend button", hold_seconds=2.5)
+    browser.evaluate("window.clicked = document.activeElement")
+    browser.evaluate("getSelection().selectAllChildren(document.querySelector('#conditions dd'))")
+    selected = browser.evaluate("getSelection().toString()")
+
+    for is_offline, status in ((True, "DISCONNECTED"), (False, "RUNNING")):
+        browser.call(
+            "Network.emulateNetworkConditions", offline=is_offline, latency=0, downloadThroughput=-1, uploadThroughput=-1
+        )
+        wait_for_text(browser, "#status", status)
+        time.sleep(2)
+
+    browser.wait_until(f"!{is_drawn('s2')} && {is_drawn('s0')}")
+    expect(browser.evaluate("document.activeElement === clicked && clicked.matches('button')"), "the focus moved")
+    expect(selected and browser.evaluate("getSelection().toString()") == selected, "the selection is gone")
+    print("a click, the focus and selected text survive updates and two seconds offline")
 
 
 def main() -> None:

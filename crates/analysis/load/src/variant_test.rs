@@ -306,12 +306,11 @@ impl<'a> VariantTest<'a> {
         })
     }
 
-    /// The highest use of a resource at the highest passing rate.
+    /// The use of a resource in the last step at the highest passing rate, which is the one that the table shows.
     fn busiest_passing(&self, resource: Resource) -> Option<Busiest> {
         let highest = self.search.highest_passing(self.search.sustained()?);
-        let steps = self.passed_steps.iter().filter(|(rate, _)| *rate == highest);
-        let nodes = steps.filter_map(|(rate, run)| busiest(run, *rate, resource));
-        nodes.max_by(|left, right| left.fraction.total_cmp(&right.fraction))
+        let (rate, run) = self.passed_steps.iter().rfind(|(rate, _)| *rate == highest)?;
+        busiest(run, *rate, resource)
     }
 
     /// The highest value of a metric in a step that passed.

@@ -10,10 +10,13 @@ use rumormill_protocol::Error;
 use rumormill_report::read_histograms;
 use rumormill_results::{Metric, Point, Report, Run, RunEntry, Summary, SummaryKind};
 use rumormill_sweep::files::{
+    charts::load_row_charts,
     confined, read_text_inside,
     result::{self, RESULT, SCENARIO},
     staging, summary,
 };
+
+use crate::terminal::output;
 
 const EXPECTED: &str =
     "expected a result directory or one of its runs; `rumormill report` lists those in runs/";
@@ -73,6 +76,11 @@ impl SavedResult {
         }
     }
 
+    /// The directory of a single run, unless it is a renamed copy.
+    pub(crate) fn run_directory(&self) -> Option<PathBuf> {
+        self.directory.clone().filter(|_| matches!(self.content, Content::Run(_)))
+    }
+
     /// `None` for a single run.
     pub(crate) fn into_summary(self) -> Option<Summary> {
         match self.content {
@@ -81,15 +89,30 @@ impl SavedResult {
         }
     }
 
-    /// Adds whatever chart data still exists. A single run is summarized on the fly.
-    pub(crate) fn into_report(self) -> Result<Report, Error> {
-        match (self.content, self.directory.as_deref().map(staging::current)) {
-            (Content::Summary(summary), Some(directory)) => with_chart_data(*summary, &directory),
-            (Content::Summary(summary), None) => Ok(Report { summary: *summary, ..Report::default() }),
-            (Content::Run(run), Some(directory)) => with_recording(*run, &directory).map(Report::from),
-            (Content::Run(run), None) => Ok(Report::from(*run)),
+    /// The summary without chart data.
+    pub(crate) fn into_bare_report(self) -> Report {
+        match self.content {
+            Content::Summary(summary) => Report { summary: *summary, ..Report::default() },
+            Content::Run(run) => Report::from(*run),
         }
     }
+
+    /// Adds whatever chart data still exists. A single run is summarized on the fly.
+    pub(crate) fn into_report(self) -> Result<Report, Error> {
+        let Some(directory) = self.directory.as_deref().map(staging::current) else {
+            return Ok(self.into_bare_report());
+        };
+        match self.content {
+            Content::Summary(summary) => with_chart_data(*summary, &directory),
+            Content::Run(run) => with_recording(*run, &directory).map(Report::from),
+        }
+    }
+}
+
+/// Whether a directory is that of a whole result or a single run.
+pub(crate) fn holds_result(directory: &Path) -> bool {
+    let current = staging::current(directory);
+    [Summary::FILE, RESULT].iter().any(|name| current.join(name).symlink_metadata().is_ok())
 }
 
 /// Says what to pass instead of a file that holds no result.
@@ -183,6 +206,9 @@ fn restore_runs(summary: &Summary) -> Option<SavedRuns> {
 fn with_chart_data(summary: Summary, result_dir: &Path) -> Result<Report, Error> {
     let scenario_toml = read_text_inside(result_dir, SCENARIO).ok();
     let mut report = Report { summary, scenario_toml, ..Report::default() };
+    for error in load_row_charts(&mut report, result_dir) {
+        output::print_warning(&format!("a chart is missing: {}", error.message));
+    }
     if !report.summary.shows_histograms() {
         return Ok(report);
     }

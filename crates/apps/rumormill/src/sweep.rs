@@ -1,6 +1,6 @@
 //! Measures the runs of `run` and `compare`, and prints the summary of any measurement.
 
-use std::path::Path;
+use std::path::{self, Path};
 
 use rumormill_coordinator::{Progress, Registry, Variant, comparison};
 use rumormill_protocol::Error;
@@ -108,17 +108,23 @@ pub(crate) fn print(
     let location = location(directory.as_deref());
     if options.output.json {
         output::print(&export::json(&report.summary))?;
-        if let Some(hint) = directory.and_then(|directory| resume_hint(&report.summary, &directory)) {
+        if let Some(hint) = directory.as_ref().and_then(|directory| resume_hint(&report.summary, directory)) {
             monitor.notify(&format!("hint: {hint}"));
         }
         monitor.notify(&format!("{}  {location}", layout.status));
     } else {
-        let hints = directory.map(|directory| hints(&report.summary, &directory, destination.path()));
+        let hints = directory.as_ref().map(|directory| hints(&report.summary, directory, destination.path()));
         output::print_summary(&layout, hints.unwrap_or_default(), location)?;
     }
 
     if let Some(live) = monitor.live {
-        live.finish(html::report(&report, &Layout::new(&report, Detail::Summary)));
+        // The server is about to stop, so a reload would lose the page.
+        let mut layout = Layout::new(&report, Detail::Summary);
+        layout.remark += &match directory.map(|directory| path::absolute(&directory).unwrap_or(directory)) {
+            Some(directory) => format!(" This page is saved as {}.", directory.join(HTML).display()),
+            None => " The result could not be saved.".to_owned(),
+        };
+        live.finish(html::report(&report, &layout));
     }
     options.junit.write(&layout)?;
     failure.map_or(Ok(exit_code::for_status(layout.status)), Err)

@@ -26,7 +26,7 @@ use crate::{options::values, server::Server, terminal::output};
 const UPDATE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A browser counts as gone this long after its last request.
-const BROWSER_TIMEOUT: Duration = Duration::from_secs(3);
+const BROWSER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The page carries its own policy, but a `<meta>` element can't forbid framing.
 const PAGE_POLICY: &str = "default-src 'self' 'unsafe-inline' data:; base-uri 'none'; frame-ancestors 'none'";
@@ -99,7 +99,7 @@ impl WatchServer {
     pub(crate) fn finish(self, report: String) {
         self.site.final_report.send_replace(Some(report));
 
-        // A tab may be between two requests.
+        // A tab may be between two requests, or briefly offline.
         let silence = lock(&self.site.requested_at).map_or(BROWSER_TIMEOUT, |at| at.elapsed());
         let _ = self.delivered.recv_timeout(BROWSER_TIMEOUT.saturating_sub(silence));
     }

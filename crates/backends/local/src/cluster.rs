@@ -12,8 +12,8 @@ use std::{
 
 use quinn_proto::EndpointConfig;
 use rumormill_coordinator::{
-    Action, Cluster, CounterSnapshot, Inspection, InterfaceCounter, NodeProgress, PacketCounts,
-    ProgressSample, TimedEvent, TransportSetup,
+    Action, Cluster, CounterSnapshot, Inspection, InterfaceCounter, PacketCounts, ProgressSample, TimedEvent,
+    TransportSetup,
 };
 use rumormill_net::{
     Credentials, PacketLog, QuicTemplate, StateQuery, StateReport, TrafficCounters,
@@ -300,23 +300,23 @@ impl Cluster for LocalCluster {
     }
 
     fn sample_progress(&mut self) -> Result<ProgressSample, Error> {
-        let responses = self.node_query(
-            |(sent, progress_samples): &mut (TrafficCounters, Vec<NodeProgress>), now, node| {
+        let responses =
+            self.node_query(|(sent, progress_samples): &mut (TrafficCounters, Vec<_>), now, node| {
                 let snapshot = node.snapshot(now);
                 sent.add(&snapshot.traffic_counters);
-                progress_samples.push(snapshot.sample_progress());
-            },
-        )?;
+                progress_samples.push((snapshot.sample_progress(), snapshot.traffic_counters.totals()));
+            })?;
 
         let mut sent = TrafficCounters::default();
         for (shard_sent, _) in &responses {
             sent.add(shard_sent);
         }
-        let nodes =
-            in_node_order(responses.into_iter().map(|(_, progress_samples)| progress_samples).collect());
+        let by_shard = responses.into_iter().map(|(_, progress_samples)| progress_samples).collect();
+        let (nodes, sent_by_node) = in_node_order(by_shard).into_iter().unzip();
 
         Ok(ProgressSample {
             sent,
+            sent_by_node,
             nodes,
             lag: self.lag()?,
             kernel_drops: self.watch.drops(),

@@ -49,19 +49,19 @@ pub(crate) struct ElidedPackets {
     shared: Arc<ElidedCounters>,
     /// Packet counts by receiver that haven't been charged to a CPU yet. Empty without a CPU model.
     uncharged: Vec<(NodeId, u32)>,
-    /// The receiver, packet count and payload bytes of what has bypassed the uplink since the last transmit.
-    unlogged: Vec<(NodeId, u64, u64)>,
+    /// The receiver, packet count and payload bytes of what the uplink hasn't seen yet.
+    unqueued: Vec<(NodeId, u64, u64)>,
 }
 
 impl ElidedPackets {
     pub(crate) fn new(shared: &Arc<ElidedCounters>) -> Self {
-        Self { shared: Arc::clone(shared), uncharged: Vec::new(), unlogged: Vec::new() }
+        Self { shared: Arc::clone(shared), uncharged: Vec::new(), unqueued: Vec::new() }
     }
 
     /// Counts packets for their sender and their receiver. `bytes` is their total UDP payload.
     pub(crate) fn send(&mut self, sender: &mut TrafficCounters, to: NodeId, packets: u64, bytes: u64) {
         self.shared.network.count(sender, to, packets, bytes);
-        self.unlogged.push((to, packets, bytes));
+        self.unqueued.push((to, packets, bytes));
         self.receive(to, packets, bytes);
     }
 
@@ -69,15 +69,15 @@ impl ElidedPackets {
     /// as part of the next flight.
     pub(crate) fn send_ahead(&mut self, sender: &mut TrafficCounters, to: NodeId, packets: u64, bytes: u64) {
         self.shared.network.count(sender, to, packets, bytes);
-        self.unlogged.push((to, packets, bytes));
+        self.unqueued.push((to, packets, bytes));
         self.shared.add_bytes(to, packets, bytes);
     }
 
-    /// Adds the packets that have bypassed `uplink` to its log.
+    /// Makes the packets since the last call take their share of `uplink`.
     #[inline]
-    pub(crate) fn log(&mut self, now: Time, uplink: &Uplink) {
-        while let Some((to, packets, bytes)) = self.unlogged.pop() {
-            uplink.log(now, Some(to), packets, bytes);
+    pub(crate) fn charge(&mut self, now: Time, uplink: &mut Uplink) {
+        while let Some((to, packets, bytes)) = self.unqueued.pop() {
+            uplink.charge(now, to, packets, bytes);
         }
     }
 

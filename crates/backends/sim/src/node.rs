@@ -3,8 +3,7 @@
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 use rumormill_net::{
-    Action, Downlink, Lifecycle, NetworkConfig, NodeSnapshot, PacketLog, PacketProtocol, TrafficCounters,
-    Uplink,
+    Action, Downlink, Lifecycle, NetworkConfig, NodeSnapshot, PacketLog, PacketProtocol, Uplink,
 };
 use rumormill_protocol::{Event, NodeId, RandomStream, Time, derive_seed};
 
@@ -275,7 +274,7 @@ impl<M: SimTransport> SimNode<M> {
                 &mut Outbox::new(now, self.cpu.as_deref_mut(), &mut self.uplink, buffers, held),
             );
             if let Some(elided) = current.elided() {
-                elided.log(now, &self.uplink);
+                elided.charge(now, &mut self.uplink);
             }
         }
     }
@@ -309,11 +308,6 @@ impl<M: SimTransport> SimNode<M> {
             cpu.add_traffic_to(now, &mut snapshot.traffic_counters);
         }
         snapshot
-    }
-
-    /// Adds the traffic of all generations.
-    pub(crate) fn add_traffic_to(&self, now: Time, sent: &mut TrafficCounters) {
-        sent.add(&self.snapshot(now).traffic_counters);
     }
 
     /// Kills the process, whereupon the kernel resets its TCP connections.

@@ -49,7 +49,7 @@ pub use network::{
 };
 pub use packet_log::{PacketLog, Transmission};
 pub use quic_node::{Credentials, Identify, QuicNode, QuicTemplate, Transmit};
-pub use traffic_counters::TrafficCounters;
+pub use traffic_counters::{SentTotals, TrafficCounters};
 pub use transport::{MAX_PACKET_BYTES, transport};
 
 /// A packet's explicit congestion notification (ECN) codepoint.

@@ -143,6 +143,11 @@ impl NetworkConfig {
         group.map_or(default_capacity, |(_, capacity)| *capacity)
     }
 
+    /// Whether the packets from one node to another pass through a rate limit of the sender.
+    pub fn limits_rate(&self, from: NodeId, to: NodeId) -> bool {
+        self.path(from, to).rate_bits_per_second.or(self.link_capacity(from).up).is_some()
+    }
+
     /// Returns the network conditions from one node to another.
     pub fn path(&self, from: NodeId, to: NodeId) -> Path {
         match &self.zones {
@@ -151,7 +156,8 @@ impl NetworkConfig {
         }
     }
 
-    /// Adds packets that bypass [`Uplink`] to their sender's counters. `bytes` is their total UDP payload.
+    /// Adds packets whose delivery isn't modeled to their sender's counters. `bytes` is their total UDP payload.
+    /// [`Uplink::charge`] makes them take capacity.
     pub fn count(&self, traffic_counters: &mut TrafficCounters, to: NodeId, packets: u64, bytes: u64) {
         traffic_counters.packets += packets;
         traffic_counters.quic_bytes += bytes;

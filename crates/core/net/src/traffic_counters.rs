@@ -92,6 +92,20 @@ pub struct TrafficCounters {
     pub wire_bytes_to_zones: Vec<u64>,
 }
 
+/// The two [`TrafficCounters`] that add up to the bytes on the wire.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct SentTotals {
+    packets: u64,
+    quic_bytes: u64,
+}
+
+impl SentTotals {
+    /// Bytes on the wire, including UDP and IP headers.
+    pub const fn wire_bytes(self, ip: IpVersion) -> u64 {
+        self.quic_bytes + self.packets * ip.header_bytes()
+    }
+}
+
 /// Splits [`TrafficCounters`] into per-category arrays, scalars, protocol counters and per-zone bytes.
 macro_rules! parts {
     ($traffic_counters:expr) => {
@@ -206,7 +220,12 @@ impl TrafficCounters {
 
     /// Bytes on the wire, including UDP and IP headers.
     pub const fn wire_bytes(&self, ip: IpVersion) -> u64 {
-        self.quic_bytes + self.packets * ip.header_bytes()
+        self.totals().wire_bytes(ip)
+    }
+
+    /// What it takes to compute the [`wire_bytes`](Self::wire_bytes) later.
+    pub const fn totals(&self) -> SentTotals {
+        SentTotals { packets: self.packets, quic_bytes: self.quic_bytes }
     }
 
     /// The TCP portion of the wire bytes.

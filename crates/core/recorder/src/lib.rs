@@ -17,7 +17,7 @@ pub use self::{
     collector::detection::MIN_RECOVERY_WAIT,
     input::*,
     recorder::{EarlierRuns, InitialState, RecentWriteStats, Recorder},
-    traffic::{SNAPSHOT_INTERVALS, message_types::wire_bytes_by_category},
+    traffic::{SNAPSHOT_INTERVALS, links::uplink_limits, message_types::wire_bytes_by_category},
     validity::{
         BUSY_SATURATED_FRACTION, BUSY_WARNING_FRACTION, DROPS_SATURATED_FRACTION, LAG_SATURATED_US,
         LAG_WARNING_US, MEMORY_STALL_SATURATED_FRACTION, MEMORY_STALL_WARNING_FRACTION, stall::Stall,

@@ -2,6 +2,7 @@
 //!
 //! [`Meter`] takes readings while the phase runs, and [`Traffic`] holds the resulting deltas.
 
+pub(crate) mod links;
 pub(crate) mod message_types;
 mod meter;
 
@@ -9,7 +10,9 @@ use std::time::Duration;
 
 use rumormill_net::TrafficCounters;
 use rumormill_protocol::{Counter, MessageCategory, NodeId};
-use rumormill_results::{ConvergenceWindow, FleetResult, Histogram, NodeTraffic, TransportCounts, Trend};
+use rumormill_results::{
+    ConvergenceWindow, FleetResult, Histogram, NodeTraffic, Peak, TransportCounts, Trend,
+};
 use rumormill_scenario::{Case, FaultKind};
 
 use crate::{
@@ -42,6 +45,8 @@ pub(crate) struct Traffic<'a> {
     pub(crate) applied_writes: u64,
     /// The bytes that one node sent in one second. Empty if the run was interrupted before the phase.
     pub(crate) sent_per_second: Histogram,
+    /// The largest of those samples over time.
+    pub(crate) peaks: Vec<Peak>,
 }
 
 /// The counts of one part of the measured phase, for all nodes together. All parts have the same length.
@@ -80,6 +85,7 @@ impl<'a> Traffic<'a> {
             parts: Vec::new(),
             applied_writes: 0,
             sent_per_second: Histogram::default(),
+            peaks: Vec::new(),
             before,
             midpoint: None,
             after,

@@ -51,7 +51,7 @@ impl Size {
     pub(crate) const SMALL: Self = Self { width: 330.0, height: 230.0 };
 
     pub(crate) const fn narrow(self) -> Self {
-        Self { width: Self::SMALL.width, ..self }
+        Self { width: Self::SMALL.width.min(self.width), ..self }
     }
 }
 

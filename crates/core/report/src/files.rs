@@ -2,9 +2,12 @@
 
 use std::io;
 
-use rumormill_results::{Histograms, Metric, Recording, Report, Row, Run, Summary, metric};
+use rumormill_results::{
+    Histograms, Metric, Recording, Report, Row, Run, SeriesInterval, Statistic, Summary, metric,
+};
 
 use crate::{
+    MAIN_HISTOGRAMS,
     export::{
         FileProblem, SavedFileError, events, hgrm, hlog, markdown, nodes, over_time, prometheus, series,
         tables,
@@ -76,12 +79,19 @@ pub fn summary_files(report: &Report, layout: &Layout) -> Vec<Export> {
     ]
 }
 
-/// The names of `summary.json`, the files rendered from it, and the merged histograms that its rows may have.
+/// The names of `summary.json`, the files rendered from it, and the merged histograms and pages that its rows and
+/// runs may have.
 pub fn summary_file_names(summary: &Summary) -> Vec<String> {
     let mut names =
         Vec::from([Summary::FILE, SUMMARY_CSV, RUNS_CSV, GAUGES, MARKDOWN, HTML].map(str::to_owned));
     names.extend(summary.file_stems().iter().flat_map(|stem| histogram_names(stem)));
+    names.extend(summary.runs.iter().map(|run| run_page_name(&run.directory)));
     names
+}
+
+/// The page of a single run is next to its directory, which never changes.
+pub fn run_page_name(directory: &str) -> String {
+    format!("{directory}.html")
 }
 
 /// Renders the files that accompany a run's `result.json`, omitting those without data.
@@ -151,7 +161,27 @@ pub type ReadFile<'a> = &'a dyn Fn(&str) -> io::Result<Option<Vec<u8>>>;
 /// # Errors
 /// If the file is unreadable or corrupt.
 pub fn read_histograms(stem: &str, read: ReadFile<'_>) -> Result<Histograms, SavedFileError> {
-    parse(&log_name(stem), read, hlog::read)
+    parse(&log_name(stem), read, read_log)
+}
+
+/// Like [`read_histograms`], but faster because it only reads the [`MAIN_HISTOGRAMS`].
+///
+/// # Errors
+/// If the file is unreadable or corrupt.
+pub fn read_main_histograms(stem: &str, read: ReadFile<'_>) -> Result<Histograms, SavedFileError> {
+    parse(&log_name(stem), read, |log| hlog::read(log, &MAIN_HISTOGRAMS))
+}
+
+fn read_log(log: &[u8]) -> Result<Histograms, FileProblem> {
+    hlog::read(log, &Vec::from_iter(Histograms::metrics()))
+}
+
+/// Reads the time series of a run. It is empty if the file is missing.
+///
+/// # Errors
+/// If the file is unreadable or corrupt.
+pub fn read_series(read: ReadFile<'_>) -> Result<Vec<SeriesInterval>, SavedFileError> {
+    parse(SERIES, read, |table| series::read(&String::from_utf8_lossy(table)))
 }
 
 /// Reads the histograms and the time series of a run. Missing files leave their part empty.
@@ -160,11 +190,10 @@ pub fn read_histograms(stem: &str, read: ReadFile<'_>) -> Result<Histograms, Sav
 /// If a file is unreadable or corrupt, or the histograms belong to another run.
 pub fn read_recording(run: &Run, read: ReadFile<'_>) -> Result<Recording, SavedFileError> {
     let histograms = parse(RUN_LOG, read, |log| {
-        let histograms = hlog::read(log)?;
+        let histograms = read_log(log)?;
         if belong_to(&histograms, run) { Ok(histograms) } else { Err(FileProblem::OtherRun) }
     })?;
-    let series = parse(SERIES, read, |table| series::read(&String::from_utf8_lossy(table)))?;
-    Ok(Recording { histograms, series, ..Recording::default() })
+    Ok(Recording { histograms, series: read_series(read)?, ..Recording::default() })
 }
 
 /// Whether the histograms have the run's sample counts, and its percentiles where no sample is missing.
@@ -175,8 +204,12 @@ fn belong_to(histograms: &Histograms, run: &Run) -> bool {
 
         let mut quantiles =
             row.parts().into_iter().filter_map(|metric| Some((metric, metric.statistic?.quantile()?)));
+        // A histogram rounds up, but the run may know its exact maximum.
+        let highest = (run.metrics.or_zero(row.at(Statistic::Max)) * row.histogram_scale()).round() as u64;
         let have_same_quantiles = quantiles.all(|(metric, quantile)| {
-            run.metrics.number(metric) == Some(histogram.quantile(quantile) as f64 / row.histogram_scale())
+            let value = histogram.quantile(quantile);
+            let value = if histogram.counts().equivalent(value, highest) { highest } else { value };
+            run.metrics.number(metric) == Some(value as f64 / row.histogram_scale())
         });
         histogram.count() == samples.observed && (samples.missing > 0 || have_same_quantiles)
     })

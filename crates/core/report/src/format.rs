@@ -1,6 +1,10 @@
-//! Ratios and ranges, as both sentences and tables print them.
+//! Ratios, ranges, times and names, as both sentences and tables print them.
 
-use rumormill_results::{Conditions, format::short_number, units};
+use rumormill_results::{
+    Conditions, Parameter, Row, Summary,
+    format::{short_number, writes_per_second},
+    units,
+};
 
 /// Three significant digits, however small the ratio is.
 pub(crate) fn ratio(ratio: f64) -> String {
@@ -18,6 +22,25 @@ pub(crate) fn range(values: impl Iterator<Item = f64> + Clone, show: fn(f64) -> 
     let low = show(values.clone().reduce(f64::min)?);
     let high = show(values.reduce(f64::max)?);
     Some(if low == high { low } else { format!("{low} to {high}") })
+}
+
+/// Formats a moment as `12.5 s`, or as `1:02:03` from ten minutes on.
+pub(crate) fn moment(seconds: f64) -> String {
+    if seconds < 600.0 {
+        // Adding 0 turns -0 into 0.
+        return format!("{} s", (seconds * 10.0).round() / 10.0 + 0.0);
+    }
+    let seconds = seconds.round() as u64;
+    format!("{}:{:02}:{:02}", seconds / 3_600, seconds / 60 % 60, seconds % 60)
+}
+
+/// Names a row among all others, given the summary's parameters.
+pub(crate) fn row_name(summary: &Summary, row: &Row, parameters: &[Parameter]) -> String {
+    let label = summary.row_label(row, parameters);
+    match &row.step {
+        Some(step) => format!("{label} at {}", writes_per_second(step.rate)),
+        None => label,
+    }
 }
 
 /// The number of nodes, or its range.

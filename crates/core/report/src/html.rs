@@ -1,13 +1,15 @@
 //! Renders a layout as a self-contained HTML page, which is both the saved report and the live view.
 //!
 //! All text is escaped, and the content security policy allows only our own script. That script adds tooltips
-//! and legend toggles, so the page is complete without it.
+//! and legend toggles, and [unpacks](packed) what would make the file large. The overview needs none of that.
 
 mod charts;
 mod choices;
 mod figures;
 mod live;
+mod packed;
 mod report;
+mod row_page;
 mod table;
 
 use base64::{Engine, prelude::BASE64_STANDARD};
@@ -18,6 +20,7 @@ use rumormill_results::{Invocation, is_hidden, text::unbreakable_words};
 use crate::{
     chart::style::stylesheet,
     layout::{Block, Fact, Layout, Tone},
+    link::RowLink,
 };
 
 pub use self::{live::live_page, report::report};
@@ -48,6 +51,8 @@ struct Page {
     body: Html,
     /// The [`folded`] sections at the end.
     folds: Html,
+    /// The pages of single rows, which take the place of everything else while one is open.
+    rows: Html,
     /// The progress bar, if the command is still running.
     progress: Option<Html>,
 }
@@ -116,6 +121,7 @@ impl Page {
                 }
             }
             (self.folds)
+            (self.rows)
         }
     }
 }
@@ -138,6 +144,10 @@ const fn tone_class(tone: Option<Tone>) -> &'static str {
         Some(Tone::Bad) => "bad",
         None => "",
     }
+}
+
+fn linked(text: &str, link: Option<&RowLink>) -> Html {
+    html! { @if let Some(link) = link { a href={ "#" (link.id) } aria-label=(link.name) { (text) } } @else { (text) } }
 }
 
 /// A card with tables and facts, or nothing if it would be empty.
@@ -170,7 +180,7 @@ fn prose(text: &str) -> Html {
 
 /// A section that opens on click, or nothing if it would be empty.
 fn folded(title: &str, content: Html) -> Html {
-    unless_empty(content, |content| html! { details { summary { (title) } (content) } })
+    unless_empty(content, |content| html! { details { summary { (title) } (packed::if_large(content)) } })
 }
 
 fn unless_empty(content: Html, wrap: impl FnOnce(Html) -> Html) -> Html {

@@ -50,6 +50,8 @@ pub struct Layout {
     pub checks: Vec<Notice>,
     /// The outcome of each threshold.
     pub thresholds: Vec<ThresholdResult>,
+    /// What follows each of those in its line, to name the node behind a failure.
+    pub sources: Vec<Option<String>>,
     /// The warnings, which tables refer to by their [`with_warning_markers`] numbers.
     pub warnings: Vec<Warning>,
     /// The outcome.
@@ -144,8 +146,21 @@ impl Layout {
             blocks,
             checks: checks::checks(summary),
             thresholds: summary.thresholds.clone(),
+            sources: checks::sources(summary),
             warnings: warnings(summary),
             status: summary.status,
+        }
+    }
+
+    /// Only the conditions in one line and the notices, which is all that the page of a row needs.
+    pub(crate) fn notices_of(summary: &Summary) -> Self {
+        Self {
+            setting: conditions::brief(summary),
+            checks: checks::checks(summary),
+            thresholds: summary.thresholds.clone(),
+            sources: checks::sources(summary),
+            warnings: summary.warnings.clone(),
+            ..Self::default()
         }
     }
 
@@ -165,7 +180,10 @@ impl Layout {
 
     /// The warnings, the built-in checks and the thresholds.
     pub(crate) fn notices(&self) -> Vec<Notice> {
-        let thresholds = self.thresholds.iter().map(checks::threshold);
+        let mut thresholds: Vec<_> = self.thresholds.iter().map(checks::threshold).collect();
+        for (notice, source) in thresholds.iter_mut().zip(&self.sources) {
+            notice.text += source.as_deref().unwrap_or_default();
+        }
         self.warning_lines().chain(self.checks.clone()).chain(thresholds).collect()
     }
 

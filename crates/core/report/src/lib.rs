@@ -11,18 +11,20 @@
 pub mod answer;
 pub mod chart;
 mod distribution;
+mod evidence;
 pub mod export;
 mod files;
 mod format;
 pub mod html;
 pub mod layout;
+mod link;
 mod scale;
 pub mod terminal;
 
 pub use answer::Answer;
 pub use distribution::MAIN_HISTOGRAMS;
 pub use files::{
-    Export, HTML, RUN_FILES, ReadFile, histogram_files, is_export, read_histograms, read_recording,
-    run_files, summary_file_names, summary_files,
+    Export, HTML, RUN_FILES, ReadFile, histogram_files, is_export, read_histograms, read_main_histograms,
+    read_recording, read_series, run_files, run_page_name, summary_file_names, summary_files,
 };
 pub use layout::{Detail, Layout, Table};

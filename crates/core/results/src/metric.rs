@@ -30,6 +30,9 @@ pub const PROGRAM_TYPES: [&str; 3] = ["udp", "tcp", "other-ip"];
 /// The tail of the convergence latency that tables and load tests use.
 pub const CONVERGENCE_P99: Metric = CONVERGENCE.at(Statistic::P99);
 
+/// The most that a node sent in one second.
+pub const BANDWIDTH_MAX: Metric = BANDWIDTH.at(Statistic::Max);
+
 /// The cost of the code under test. A run has both only if its nodes have their own processes.
 pub const NODE_COSTS: [Metric; 2] = [CPU_PER_NODE, MEMORY_PER_NODE];
 

@@ -3,6 +3,7 @@
 mod anomaly;
 mod conditions;
 mod details;
+mod evidence;
 mod fleet;
 mod outcomes;
 mod recording;
@@ -19,8 +20,8 @@ use serde::{Deserialize, Serialize};
 use crate::{CensoredHistogram, Metric, MetricGroup, Metrics, Point, Value, Verdict, metric};
 
 pub use self::{
-    anomaly::*, conditions::*, details::*, fleet::*, outcomes::*, recording::*, series::*, transport::*,
-    trend::*,
+    anomaly::*, conditions::*, details::*, evidence::*, fleet::*, outcomes::*, recording::*, series::*,
+    transport::*, trend::*,
 };
 
 /// A latency is invalid if the machine accounts for more than this fraction of it, and for more than

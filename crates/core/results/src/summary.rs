@@ -12,6 +12,7 @@ mod invocation;
 mod load;
 mod parameter;
 mod point;
+mod report;
 mod samples;
 mod setup;
 
@@ -21,13 +22,13 @@ use serde::{Deserialize, Serialize};
 
 use self::builder::stems;
 use crate::{
-    Conditions, Diagnostic, Histograms, Metric, Metrics, NotChecked, Run, StageResult, Threshold,
-    ThresholdResult, VerdictStatus, Warning, metric,
+    Conditions, Diagnostic, Evidence, Metric, Metrics, NotChecked, StageResult, Threshold, ThresholdResult,
+    VerdictStatus, Warning, metric,
 };
 
 pub use self::{
-    bottleneck::*, builder::*, differences::*, invocation::*, load::*, parameter::*, point::*, samples::*,
-    setup::*,
+    bottleneck::*, builder::*, differences::*, invocation::*, load::*, parameter::*, point::*, report::*,
+    samples::*, setup::*,
 };
 
 /// The content of `summary.json`. Numbers are in base units: bytes, seconds and fractions from 0 to 1.
@@ -202,22 +203,12 @@ pub struct RunEntry {
     pub verdict: Option<VerdictStatus>,
     /// Its warnings, starting with those that make it invalid.
     pub warnings: Vec<Diagnostic>,
+    /// The nodes and moments behind its peaks and errors.
+    #[serde(skip_serializing_if = "Evidence::is_empty")]
+    pub evidence: Evidence,
     /// The metrics that are columns of `runs.csv`.
     #[serde(flatten)]
     pub metrics: Metrics,
-}
-
-/// A summary with the bulk data that charts need. A large sweep has none, because its charts show only aggregates.
-#[derive(Clone, Debug, Default)]
-pub struct Report {
-    /// The summary.
-    pub summary: Summary,
-    /// The merged histograms of each row.
-    pub histograms: Vec<Histograms>,
-    /// The finished runs for the first seed.
-    pub first_runs: Vec<Run>,
-    /// The scenario file that reproduces all runs, if there is one.
-    pub scenario_toml: Option<String>,
 }
 
 impl Summary {
@@ -303,6 +294,16 @@ impl Summary {
     pub fn runs_of(&self, row: &Row) -> Vec<&RunEntry> {
         let own = self.runs.iter().filter(|run| run.variant == row.variant && run.point == row.point);
         own.sorted_by_key(|run| run.seed).collect()
+    }
+
+    /// The run of a row with the highest value of a listed metric, or the earliest of several. Invalid values come last.
+    pub fn worst_run(&self, row: &Row, metric: Metric) -> Option<&RunEntry> {
+        let own = self.runs.iter().filter(|run| run.variant == row.variant && run.point == row.point);
+        let measured = own.filter_map(|run| Some((run, run.metrics.get(metric)?)));
+        let worst = measured.min_by(|(_, left), (_, right)| {
+            left.is_invalid.cmp(&right.is_invalid).then(right.number.total_cmp(&left.number))
+        });
+        worst.map(|(run, _)| run)
     }
 
     /// Names a row by its values of these parameters, and by its variant if the rows have several.
@@ -406,23 +407,6 @@ impl RunEntry {
             None if self.warnings.iter().all(|warning| !warning.invalidates) => Status::Stopped,
             _ => Status::Invalid,
         }
-    }
-}
-
-impl Report {
-    /// Whether the data for all charts is present. It isn't if files of a saved result were deleted.
-    pub fn has_all_chart_data(&self) -> bool {
-        let has_series = |Run { recording, .. }: &Run| {
-            !recording.series.is_empty() && recording.histograms.iter().next().is_some()
-        };
-        // An invalid row may have had none to begin with.
-        let has_histograms = self.histograms.iter().zip(&self.summary.rows).all(|(all, row)| {
-            all.iter().next().is_some() || row.status == Status::Invalid && self.summary.is_conclusive()
-        });
-
-        let has_timeline =
-            self.first_runs.iter().filter(|run| has_series(run)).count() == self.summary.rows.len();
-        has_histograms && (has_timeline || self.summary.is_sweep())
     }
 }
 

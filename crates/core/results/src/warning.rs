@@ -25,6 +25,32 @@ pub struct Warning {
     pub rows: Vec<String>,
 }
 
+impl Warning {
+    /// The problem in a few plain words, for a reader who sees neither its text nor the list of codes.
+    pub fn phrase(&self) -> String {
+        let known = PHRASES.iter().find(|(code, _)| *code == self.code);
+        known.map_or_else(|| self.code.replace('-', " "), |(_, phrase)| (*phrase).to_owned())
+    }
+}
+
+/// The codes that don't read well as words.
+const PHRASES: [(&str, &str); 14] = [
+    ("collapsed", "the cluster fell apart"),
+    ("cpu-full", "a full CPU"),
+    ("cpu-not-modeled", "CPU time isn't modeled"),
+    ("cpu-overload", "an overloaded machine"),
+    ("dead-data", "mostly obsolete state"),
+    ("diverged", "wrong or missing data"),
+    ("drift", "traffic was still changing"),
+    ("link-full", "a full link"),
+    ("not-converged", "some latencies are lower bounds"),
+    ("recipe-without-steady-after", "rare traffic may be missing"),
+    ("stall", "a stalled process"),
+    ("sync-behind", "skipped sync rounds"),
+    ("unsupported", "part of the scenario was skipped"),
+    ("warm-up-deliveries", "deliveries left over from the warm-up"),
+];
+
 /// One warning per cause and severity, starting with those that invalidate a run. `runs` pairs each verdict
 /// with its row's name, and lists the runs of a row together.
 pub fn merge_warnings(runs: &[(String, &Verdict)]) -> Vec<Warning> {

@@ -10,7 +10,9 @@ use rumormill_results::{Histograms, Report, Run, RunEntry, Summary, SummaryKind}
 
 use crate::{
     files::{
-        OverwritePolicy, RunDirectory, inventory, logs,
+        OverwritePolicy, RunDirectory,
+        charts::load_row_charts,
+        inventory, logs,
         result::{RESULT, SCENARIO},
         staging, summary,
     },
@@ -182,8 +184,10 @@ impl Draft<'_> {
         report.scenario_toml = Some(self.scenario_toml.to_owned());
         let save = || {
             self.checkpoint(&report.summary)?;
-            self.directory.write_all(summary_files(&report, &Layout::new(&report, Detail::Summary)))?;
             self.directory.write_all(histogram_files(&report.summary, histograms))?;
+            // Reading these back saves keeping every run in memory. A page says so if it lacks one.
+            load_row_charts(&mut report, self.directory.path());
+            self.directory.write_all(summary_files(&report, &Layout::new(&report, Detail::Summary)))?;
             if is_complete && failure.is_none() && self.directory.path() != self.out_dir.path() {
                 return staging::commit(self.out_dir, &self.directory).map(|()| self.out_dir.path());
             }

@@ -1,5 +1,6 @@
 //! Reads and writes result directories without touching unrelated files.
 
+pub mod charts;
 pub mod confined;
 mod directory;
 pub mod inventory;

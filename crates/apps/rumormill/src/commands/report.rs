@@ -1,24 +1,25 @@
 //! `rumormill report`: prints or plots a saved result.
 
-use std::{
-    fs,
-    path::{Path, PathBuf},
-};
+mod list;
+
+use std::path::{Path, PathBuf};
 
 use clap::Args;
 use rumormill_protocol::Error;
 use rumormill_report::{
-    Detail, Export, HTML, Layout, MAIN_HISTOGRAMS, chart::Plot, html::embedded_invocation, is_export,
-    summary_files,
+    Detail, Export, HTML, Layout, MAIN_HISTOGRAMS,
+    chart::Plot,
+    html::{self, embedded_invocation},
+    is_export, run_page_name, summary_files,
 };
-use rumormill_results::{Metric, Report, SummaryKind, printable, text::width};
+use rumormill_results::{Metric, Report, SummaryKind, text::shell_word};
 use rumormill_sweep::files::{RunDirectory, confined};
 
 use crate::{
     exit_code::SUCCESS,
     options::metrics,
     plot::save_chart,
-    results::{SavedResult, read_summary},
+    results::{SavedResult, holds_result},
     sweep,
     terminal::output,
 };
@@ -28,6 +29,7 @@ Examples:
   rumormill report
   rumormill report runs/20260101T120000Z-compare
   rumormill report compare-300 --all-metrics
+  rumormill report compare-300/delta-r2
   rumormill report compare-300 --plot compare.svg
   rumormill report sizes --plot slide.png --title 'Deltas scale, and full state does not'
   rumormill report compare-300 --plot slide.pdf --chart bandwidth
@@ -36,7 +38,8 @@ Examples:
 
 pub(crate) const DETAILS: &str = "\
 Without --plot, `report` prints the summary and regenerates report.html, summary.md and the CSV
-files. DIR can also be a single run's subdirectory or a copy of summary.json, which are only read.
+files. For a single run's subdirectory, it writes RUN.html next to that directory. A copy of
+summary.json is only read. For any other directory, it lists the results below it.
 
 A plot is a 16:9 slide with the answer and the conditions. It shows the report's main charts, or the
 timeline of a single run with faults, churn, stages or a trace.
@@ -53,7 +56,7 @@ const RUNS: &str = "runs";
 
 #[derive(Debug, Args)]
 pub(crate) struct ReportArgs {
-    /// Result directory of run, compare, load or diff [default: list the results in runs/]
+    /// A result, one of its runs, or a directory whose results to list [default: runs]
     #[arg(value_name = "DIR")]
     pub(crate) directory: Option<PathBuf>,
     /// Print every saved metric after the summary
@@ -97,10 +100,22 @@ fn distribution(name: &str) -> Result<Metric, Error> {
 
 /// Prints or plots a result. The exit code doesn't depend on the result's status.
 pub(crate) fn run(args: &ReportArgs) -> Result<u8, Error> {
-    let Some(path) = &args.directory else { return output::print(&text()).map(|()| SUCCESS) };
+    let Some(path) = &args.directory else {
+        let empty =
+            || format!("No results in {RUNS}/ yet. Create one with rumormill run, compare or load.\n");
+        return output::print(&list::results_below(Path::new(RUNS)).unwrap_or_else(empty)).map(|()| SUCCESS);
+    };
+    if args.plot.is_none()
+        && !args.all_metrics
+        && !holds_result(path)
+        && let Some(text) = list::results_below(path)
+    {
+        return output::print(&text).map(|()| SUCCESS);
+    }
 
     let saved = SavedResult::open(path)?;
     let whole_result = saved.summary_directory();
+    let single_run = saved.run_directory();
     let report = saved.into_report()?;
 
     let detail = Detail::new(args.all_metrics);
@@ -109,12 +124,38 @@ pub(crate) fn run(args: &ReportArgs) -> Result<u8, Error> {
         (None, Some(directory)) if !has_foreign_page(&report, &directory) => {
             restore_and_print(&report, &directory, detail)?;
         }
-        // The directory of a finished run never changes, and a copied file has none.
         (None, _) => {
-            output::print_summary(&Layout::new(&report, detail), Vec::new(), path.display().to_string())?;
+            let page = single_run.map(|directory| save_run_page(&report, &directory)).transpose()?.flatten();
+            let location = page.as_ref().unwrap_or(path).display().to_string();
+            output::print_summary(&Layout::new(&report, detail), Vec::new(), location)?;
         }
     }
     Ok(SUCCESS)
+}
+
+/// Writes the page of a single run next to its directory. Returns its path, unless that place is read-only.
+fn save_run_page(report: &Report, directory: &Path) -> Result<Option<PathBuf>, Error> {
+    // The name of `.` says nothing.
+    let resolved = directory.canonicalize().ok().filter(|_| directory.file_name().is_none());
+    let directory = resolved.as_deref().unwrap_or(directory);
+    let Some((parent, name)) = directory.parent().zip(directory.file_name()) else { return Ok(None) };
+    let name = name.to_string_lossy();
+    let file = run_page_name(&name);
+    let path = parent.join(&file);
+    let parent = if parent.as_os_str().is_empty() { Path::new(".") } else { parent };
+
+    // The page of a whole result records a command, and that of a run doesn't.
+    if let Ok(Some(saved)) = confined::read_if_present(parent, &file)
+        && embedded_invocation(&String::from_utf8_lossy(&saved))
+            .is_none_or(|origin| !origin.command.is_empty())
+    {
+        return Err(foreign_file(&path));
+    }
+
+    let mut layout = Layout::new(report, Detail::Summary);
+    layout.invocation.command = format!("rumormill report {}", shell_word(&name));
+    restore(parent, vec![Export::new(file, html::report(report, &layout))])?;
+    Ok(path.exists().then_some(path))
 }
 
 /// Whether the directory has another result's HTML report, which this one lacks the data to replace.
@@ -139,8 +180,16 @@ fn restore_and_print(report: &Report, directory: &Path, detail: Detail) -> Resul
 
     restore(directory, files)?;
 
-    let hints = sweep::hints(&report.summary, directory, directory);
-    output::print_summary(&Layout::new(report, detail), hints, sweep::location(Some(directory)))
+    let mut hints = sweep::hints(&report.summary, directory, directory);
+    let has_page = directory.join(HTML).exists();
+    if !has_page && report.summary.kind == SummaryKind::Diff {
+        hints.push(format!(
+            "only diff can write {HTML} again, so repeat {}",
+            report.summary.invocation.command
+        ));
+    }
+    let location = if has_page { sweep::location(Some(directory)) } else { directory.display().to_string() };
+    output::print_summary(&Layout::new(report, detail), hints, location)
 }
 
 /// Writes the files that are missing or outdated.
@@ -152,12 +201,7 @@ fn restore(directory: &Path, files: Vec<Export>) -> Result<(), Error> {
         {
             Some(saved) if saved == file.content => {}
             Some(saved) if !is_export(&file.name, &saved) => {
-                let path = directory.join(&file.name);
-                return Err(Error::input(format!(
-                    "refusing to overwrite `{}`, which is not part of a saved result",
-                    path.display()
-                ))
-                .hint("move the file elsewhere"));
+                return Err(foreign_file(&directory.join(&file.name)));
             }
             _ => outdated.push(file),
         }
@@ -168,6 +212,11 @@ fn restore(directory: &Path, files: Vec<Export>) -> Result<(), Error> {
         output::print_ignored_error(&error);
     }
     Ok(())
+}
+
+fn foreign_file(path: &Path) -> Error {
+    Error::input(format!("refusing to overwrite `{}`, which is not part of a saved result", path.display()))
+        .hint("move the file elsewhere")
 }
 
 fn plot(report: &Report, file: &Path, args: &ReportArgs) -> Result<(), Error> {
@@ -220,28 +269,4 @@ fn save(file: &Path, drawn: Option<String>, why: Error) -> Result<(), Error> {
     let drawn = drawn.ok_or_else(|| why.context("nothing to plot"))?;
     save_chart(file, &drawn)?;
     output::print(&format!("Saved {}\n", file.display()))
-}
-
-/// One line per result in `runs/`, oldest first. Directories without a readable summary are skipped.
-fn text() -> String {
-    let directories = fs::read_dir(RUNS).into_iter().flatten().flatten().map(|entry| entry.path());
-    let mut results: Vec<_> =
-        directories.filter_map(|path| Some((read(&path)?, path.display().to_string()))).collect();
-    results.sort_by_key(|(layout, directory)| (layout.invocation.started_at.clone(), directory.clone()));
-
-    let Some(directory_width) = results.iter().map(|(_, directory)| width(directory)).max() else {
-        return format!("No results in {RUNS}/ yet. Create one with rumormill run, compare or load.\n");
-    };
-
-    let mut text = format!("{:directory_width$}  {:7}  result\n", "path", "status");
-    for (Layout { status, title, .. }, directory) in results {
-        text += &printable(&format!("{directory:directory_width$}  {:7}  {title}", status.to_string()));
-        text.push('\n');
-    }
-    text
-}
-
-fn read(directory: &Path) -> Option<Layout> {
-    let summary = read_summary(directory).ok()??;
-    Some(Layout::new(&Report { summary, ..Report::default() }, Detail::Summary))
 }

@@ -7,7 +7,7 @@ use rumormill_coordinator::{LiveRun, Variant};
 use rumormill_report::{
     Layout,
     answer::description,
-    chart::{Timeline, Track, load::step_charts},
+    chart::{Timeline, Track, load::live_step_charts},
     export::Exposition,
     html::live_page,
     layout::{Fact, describe_clusters},
@@ -117,7 +117,7 @@ impl Dashboard {
 
     pub(super) fn page(&self) -> String {
         let tracks = self.variants.iter().map(|variant| self.track(variant)).collect();
-        let timeline = Timeline { tracks, thresholds: self.thresholds.clone(), is_first_seed: false };
+        let timeline = Timeline { tracks, thresholds: self.thresholds.clone(), ..Timeline::default() };
 
         let mut header = self.header.clone();
         self.progress.message().lines().next().unwrap_or_default().clone_into(&mut header.remark);
@@ -126,7 +126,7 @@ impl Dashboard {
         let done = self.progress.position() as f64 / self.progress.length().unwrap_or(1) as f64;
         let summary = lock(&self.summary).clone();
         let done = (summary.kind == SummaryKind::Runs).then_some(done);
-        live_page(&header, done, &step_charts(&summary), &timeline)
+        live_page(&header, done, &live_step_charts(&summary), &timeline)
     }
 
     pub(crate) fn update_summary(&self, summary: &Summary) {
@@ -145,8 +145,8 @@ impl Dashboard {
             intervals: state.series.intervals(),
             faults: state.faults,
             stage_starts_seconds: state.stage_starts_seconds,
-            measured_seconds: None,
             has_joined: self.has_joined,
+            ..Track::default()
         }
     }
 

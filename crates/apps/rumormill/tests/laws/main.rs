@@ -24,6 +24,7 @@ mod program;
 mod recovery;
 mod runner;
 mod scenario;
+mod series;
 mod settings;
 mod summaries;
 mod traces;

@@ -93,6 +93,7 @@ fn finished_measurements_are_saved_and_other_variants_skipped() {
 fn a_run_can_be_interrupted_during_the_boot() {
     let (code, result) = interrupt_in("phase=boot", &[Signal::TERM]);
     assert!(!result.metrics.has(metric::BANDWIDTH), "{result:?}");
+    assert!(result.conditions.workload.writes_per_second > 0.0, "the scenario has writes: {result:?}");
     assert_eq!(code, Some(3));
     assert_interrupted(&result);
 }

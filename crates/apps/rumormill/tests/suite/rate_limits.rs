@@ -42,8 +42,7 @@ fn wire(variant: &Run) -> f64 {
     wire
 }
 
-/// 100 kbit/s is 12.5 kB/s. Packets are counted when they leave, so queued ones add nothing, but some TCP
-/// acknowledgments bypass the queue.
+/// 100 kbit/s is 12.5 kB/s. Packets are counted when they leave, so queued ones add nothing.
 #[test]
 fn packets_that_wait_for_the_uplink_count_when_they_leave() {
     for (protocol, options) in [
@@ -55,7 +54,7 @@ fn packets_that_wait_for_the_uplink_count_when_they_leave() {
         let variant = overloaded(r#"rate = "100kbit""#, protocol, &options);
         let wire = wire(&variant);
         assert!(wire > 3_000.0, "{protocol} {options:?}: {wire}");
-        assert!(wire < 13_000.0, "{protocol} {options:?}: {wire}");
+        assert!(wire <= 12_500.0, "{protocol} {options:?}: {wire}");
     }
 }
 

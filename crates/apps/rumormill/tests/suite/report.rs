@@ -206,11 +206,12 @@ fn report_needs_only_the_json_file_of_a_summary_or_a_run() {
         ),
         ("r/full-r1", "result.json", &["result.json"]),
     ] {
-        let bare = tempfile::tempdir().expect("a temporary directory");
-        fs::copy(dir.path().join(directory).join(json), bare.path().join(json)).expect("it is saved");
-        let (code, printed) = rumormill(bare.path(), &["report", "."]);
+        let bare = dir.path().join(json.replace(".json", "-only"));
+        fs::create_dir(&bare).expect("writable");
+        fs::copy(dir.path().join(directory).join(json), bare.join(json)).expect("it is saved");
+        let (code, printed) = rumormill(&bare, &["report", "."]);
         assert_eq!(code, Some(0), "{printed}");
-        assert_eq!(Vec::from_iter(files(bare.path()).into_keys()), expected);
+        assert_eq!(Vec::from_iter(files(&bare).into_keys()), expected);
     }
 }
 

@@ -241,7 +241,10 @@ fn report_without_a_directory_lists_each_result_with_its_status_and_title() {
     for summary in results {
         let report = Report { summary, ..Report::default() };
         let Layout { status, title, .. } = Layout::new(&report, Detail::Summary);
-        assert!(text.contains(&format!("  {:7}  {title}\n", status.to_string())), "{text}");
+        assert!(
+            text.lines().any(|line| line.contains(&format!("  {status}  ")) && line.ends_with(&title)),
+            "{text}"
+        );
     }
 }
 

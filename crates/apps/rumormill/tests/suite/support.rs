@@ -1,6 +1,7 @@
 //! Helpers for running the binary and reading its results.
 
 use std::{
+    collections::BTreeMap,
     env, fs,
     io::{self, Write},
     path::{Path, PathBuf},
@@ -148,6 +149,13 @@ pub(crate) fn page_and_run(dir: &Path, arguments: &str, code: i32) -> (String, R
 pub(crate) fn read_json<T: DeserializeOwned>(file: &Path) -> T {
     let content = fs::read(file).unwrap_or_else(|error| panic!("{}: {error}", file.display()));
     serde_json::from_slice(&content).unwrap_or_else(|error| panic!("{}: {error}", file.display()))
+}
+
+/// The lines of a CSV file, with their fields by column.
+pub(crate) fn read_csv(file: &Path) -> Vec<BTreeMap<String, String>> {
+    let mut table =
+        csv::Reader::from_path(file).unwrap_or_else(|error| panic!("{}: {error}", file.display()));
+    table.deserialize().map(|line| line.expect("CSV")).collect()
 }
 
 /// The `summary.json` of the result in `out`.

@@ -193,7 +193,10 @@ impl NodeGeneration for MessageNode {
     fn add_traffic_to(&self, now: Time, sent: &mut TrafficCounters) {
         sent.add(&self.traffic_counters);
         for conn in self.connections.values() {
-            if let Some(bytes) = conn.overdue_ack_bytes(now, self.model.links.ack_delay) {
+            // On a limited link, an acknowledgment only counts once it has passed through the queue.
+            if let Some(bytes) = conn.overdue_ack_bytes(now, self.model.links.ack_delay)
+                && !self.model.network.limits_rate(self.me, conn.peer)
+            {
                 self.model.count_ack(sent, conn.peer, bytes);
             }
         }

@@ -194,13 +194,26 @@ fn the_packet_log_agrees_with_the_counters_of_each_transport() {
             cluster.packet_log().expect("a log").watch(&(0..10).map(NodeId).collect());
             // Packets that the boot has already queued aren't logged, so let them leave first.
             run_for(cluster.as_mut(), 1.0);
+            run_until_links_are_idle(cluster.as_mut());
             take_logged_bytes(cluster.as_ref());
             let before = sent(cluster.as_mut());
 
             run_for(cluster.as_mut(), 40.0);
+            run_until_links_are_idle(cluster.as_mut());
             let counted = sent(cluster.as_mut()).since(&before).wire_bytes(network.ip);
             let logged = take_logged_bytes(cluster.as_ref());
             assert!(logged.abs_diff(counted) as f64 <= tolerance * counted as f64, "{logged} of {counted}");
+        }
+    }
+}
+
+/// The log has whole packets, whereas the counters include those that are halfway out.
+fn run_until_links_are_idle(cluster: &mut dyn Cluster) {
+    loop {
+        let before = sent(cluster);
+        run_for(cluster, 0.000_1);
+        if sent(cluster) == before {
+            return;
         }
     }
 }

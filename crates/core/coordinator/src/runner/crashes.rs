@@ -64,7 +64,7 @@ impl BootedCluster<'_> {
         // The failure detector's age is measured from the warm-up.
         outcome.timeline.insert(0, (Phase::WarmUp, warm_up_at));
         runner.recorder.finish_crashes(&outcome, run);
-        run.recording.series = runner.ticker.series().intervals();
+        run.recording.set_series(runner.ticker.series());
         Ok(())
     }
 }

@@ -24,21 +24,30 @@ struct QueuedPacket {
     zone: u8,
 }
 
+/// The part of a packet that is still in the queue. Counting a packet all at once would let a second hold more bytes
+/// than the link can carry.
+pub(super) struct Remainder {
+    pub(super) zone: usize,
+    pub(super) wire_bytes: u64,
+    /// Whether it includes some of the header, so that the packet doesn't count as sent yet.
+    pub(super) has_header: bool,
+}
+
 impl RateLimit {
     pub(super) fn new(bits_per_second: u64, ip: IpVersion) -> Self {
         Self { bits_per_second: bits_per_second.max(1), ip, waiting: VecDeque::new() }
     }
 
-    /// Queues a packet with `bytes` of UDP payload. Returns when its last byte is transmitted, or `None` if
-    /// the queue is full.
-    pub(super) fn enqueue(&mut self, now: Time, zone: usize, bytes: usize) -> Option<Time> {
+    /// Queues a packet with `bytes` of UDP payload, which the CPU hands over at `ready_at`. Returns when its last
+    /// byte is transmitted, or `None` if the queue is full.
+    pub(super) fn enqueue(&mut self, now: Time, ready_at: Time, zone: usize, bytes: usize) -> Option<Time> {
         while self.waiting.front().is_some_and(|packet| packet.leaves_at <= now) {
             self.waiting.pop_front();
         }
 
-        let free = self.waiting.back().map_or(now, |packet| packet.leaves_at);
+        let free = self.waiting.back().map_or(ready_at, |packet| packet.leaves_at.max(ready_at));
         let done = free + transmission_time(self.bits_per_second, self.ip, 1, bytes);
-        if done - now > max_queue_delay(self.bits_per_second, self.ip) {
+        if done - ready_at > max_queue_delay(self.bits_per_second, self.ip) {
             return None;
         }
 
@@ -76,9 +85,15 @@ impl RateLimit {
         completions
     }
 
-    /// The zone and UDP payload length of each packet still queued at `now`.
-    pub(super) fn queued_packets(&self, now: Time) -> impl Iterator<Item = (usize, u64)> {
+    /// What remains of each packet that hasn't left by `now`.
+    pub(super) fn backlog(&self, now: Time) -> impl Iterator<Item = Remainder> {
         let waiting = self.waiting.iter().rev().take_while(move |packet| packet.leaves_at > now);
-        waiting.map(|packet| (packet.zone.into(), packet.bytes.into()))
+        waiting.map(move |packet| {
+            let bits = (packet.leaves_at - now).as_nanos() * u128::from(self.bits_per_second);
+            let payload_bytes = u64::from(packet.bytes);
+            let whole = payload_bytes + self.ip.header_bytes();
+            let wire_bytes = bits.div_ceil(8_000_000_000).min(whole.into()) as u64;
+            Remainder { zone: packet.zone.into(), wire_bytes, has_header: wire_bytes > payload_bytes }
+        })
     }
 }

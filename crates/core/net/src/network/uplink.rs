@@ -52,6 +52,8 @@ struct Route {
     limiter: Option<RateLimit>,
     /// Bytes sent so far, including IP and UDP headers.
     wire_bytes: u64,
+    /// Bytes that the node counted for this zone, but that were never transmitted.
+    withdrawn_wire_bytes: u64,
 }
 
 /// The few [`TrafficCounters`] that an uplink needs, kept separately to save memory.
@@ -130,6 +132,7 @@ impl Uplink {
                     bursts: route_bursts,
                     limiter: limiter(path.rate_bits_per_second),
                     wire_bytes: 0,
+                    withdrawn_wire_bytes: 0,
                 }
             }));
         }
@@ -163,9 +166,9 @@ impl Uplink {
         self.log.as_ref().is_some_and(|log| log.is_active())
     }
 
-    /// Logs packets with `bytes` of total UDP payload. Only needed for those that bypass the uplink.
+    /// Logs packets with `bytes` of total UDP payload.
     #[inline]
-    pub fn log(&self, at: Time, to: Option<NodeId>, packets: u64, bytes: u64) {
+    pub(super) fn log(&self, at: Time, to: Option<NodeId>, packets: u64, bytes: u64) {
         if let Some(log) = &self.log
             && log.is_active()
             && let Some(to) = to
@@ -279,6 +282,30 @@ impl Uplink {
         self.enqueue(now, to, self.zone_of(to), bytes).is_some()
     }
 
+    /// Takes capacity for packets that [`NetworkConfig::count`] has counted. `bytes` is their total UDP payload.
+    ///
+    /// Nothing depends on their delivery, so those that don't fit in the queue are withdrawn rather than dropped.
+    pub fn charge(&mut self, now: Time, to: NodeId, packets: u64, bytes: u64) {
+        let zone = self.zone_of(Some(to));
+        if self.rate_limit_mut(zone).is_none() {
+            return self.log(now, Some(to), packets, bytes);
+        }
+
+        for number in 0..packets {
+            let size = (bytes + number) / packets;
+            match self.rate_limit_mut(zone).and_then(|limiter| limiter.enqueue(now, now, zone, size as usize))
+            {
+                Some(departure) => self.log(departure, Some(to), 1, size),
+                None => {
+                    self.record_unsent(1, size as usize);
+                    if let Some(route) = self.routes.get_mut(zone) {
+                        route.withdrawn_wire_bytes += size + self.config.ip.header_bytes();
+                    }
+                }
+            }
+        }
+    }
+
     /// How many packets with `bytes` of UDP payload fit in the queue toward `to`, or `None` without a rate limit.
     pub fn room(&mut self, now: Time, to: NodeId, bytes: usize) -> Option<usize> {
         Some(self.rate_limit_mut(self.zone_of(Some(to)))?.room(now, bytes))
@@ -289,7 +316,7 @@ impl Uplink {
     fn enqueue(&mut self, now: Time, to: Option<NodeId>, zone: usize, bytes: usize) -> Option<Time> {
         let ready_at = now.max(self.ready_at);
         let departure = match self.rate_limit_mut(zone) {
-            Some(limiter) => limiter.enqueue(ready_at, zone, bytes),
+            Some(limiter) => limiter.enqueue(now, ready_at, zone, bytes),
             None => Some(ready_at),
         };
 
@@ -386,30 +413,31 @@ impl Uplink {
         }
     }
 
-    /// Adjusts the sender's counters, which on entry include every packet that it submitted. Packets that
+    /// Adjusts the sender's counters, which on entry include every packet that it submitted. Bytes that
     /// were dropped before transmission or are still queued don't count as sent.
     pub fn add_traffic_to(&self, now: Time, traffic_counters: &mut TrafficCounters) {
         traffic_counters.offered_packets = traffic_counters.packets;
         traffic_counters.offered_quic_bytes = traffic_counters.quic_bytes;
         for (zone, route) in self.routes.iter().enumerate() {
             *traffic_counters.zone_bytes_mut(zone) += route.wire_bytes;
+            *traffic_counters.zone_bytes_mut(zone) -= route.withdrawn_wire_bytes;
         }
 
         let mut packets = 0;
-        let mut quic_bytes = 0;
+        let mut wire_bytes = 0;
         let limiters = self.routes.iter().filter_map(|route| route.limiter.as_ref()).chain(&self.limiter);
-        for (zone, bytes) in limiters.flat_map(|limiter| limiter.queued_packets(now)) {
-            packets += 1;
-            quic_bytes += bytes;
+        for remainder in limiters.flat_map(|limiter| limiter.backlog(now)) {
+            packets += u64::from(remainder.has_header);
+            wire_bytes += remainder.wire_bytes;
             if !self.routes.is_empty() {
-                *traffic_counters.zone_bytes_mut(zone) -= bytes + self.config.ip.header_bytes();
+                *traffic_counters.zone_bytes_mut(remainder.zone) -= remainder.wire_bytes;
             }
         }
 
         traffic_counters.packets =
             traffic_counters.packets.saturating_sub(self.counters.withdrawn_packets + packets);
-        traffic_counters.quic_bytes =
-            traffic_counters.quic_bytes.saturating_sub(self.counters.withdrawn_quic_bytes + quic_bytes);
+        traffic_counters.quic_bytes = (traffic_counters.quic_bytes + packets * self.config.ip.header_bytes())
+            .saturating_sub(self.counters.withdrawn_quic_bytes + wire_bytes);
 
         traffic_counters.lost_packets += self.counters.lost_packets;
         traffic_counters.lost_quic_bytes += self.counters.lost_quic_bytes;

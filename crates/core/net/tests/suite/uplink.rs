@@ -49,3 +49,23 @@ fn dropped_packets_do_not_count_as_zone_traffic() {
     assert_eq!(traffic_counters.wire_bytes_to_zones, [1_000 * 1_028, 255 * 1_028]);
     assert_eq!((traffic_counters.packets, traffic_counters.uplink_drops), (1_255, 745));
 }
+
+#[test]
+fn a_full_link_sends_at_exactly_its_rate() {
+    let config = NetworkConfig { rate_bits_per_second: Some(160_000), ..NetworkConfig::default() };
+    let mut uplink = Uplink::new(config.clone(), NodeId(0), 1);
+    let mut submitted = TrafficCounters::default();
+    for bytes in [1_200, 21, 700, 64].repeat(20) {
+        uplink.send(Time::ZERO, Some(NodeId(1)), PacketProtocol::Udp, bytes as usize);
+        config.count(&mut submitted, NodeId(1), 1, bytes);
+        // Acknowledgments whose delivery isn't modeled take their turn too.
+        config.count(&mut submitted, NodeId(1), 2, 65);
+        uplink.charge(Time::ZERO, NodeId(1), 2, 65);
+    }
+
+    for ms in 0..2_500 {
+        let mut sent = submitted.clone();
+        uplink.add_traffic_to(Time::ZERO + Duration::from_millis(ms), &mut sent);
+        assert_eq!(sent.wire_bytes(config.ip), 20 * ms);
+    }
+}

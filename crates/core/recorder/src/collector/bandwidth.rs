@@ -4,12 +4,15 @@
 
 use rumormill_net::TrafficCounters;
 use rumormill_protocol::{IpVersion, MessageCategory, NodeId};
-use rumormill_results::{FaultReport, Metrics, Run, metric, units};
+use rumormill_results::{FaultReport, Metrics, Peak, Run, metric, units};
 
 use crate::{
     CounterSnapshot, InterfaceCounter,
     collector::End,
-    traffic::{CONTROL, IntervalCounts, SNAPSHOT_INTERVALS, Traffic, message_types::wire_bytes_by_category},
+    traffic::{
+        CONTROL, IntervalCounts, SNAPSHOT_INTERVALS, Traffic, links::uplink_limits,
+        message_types::wire_bytes_by_category,
+    },
 };
 
 /// The shortest fault-free period from which a rate is computed.
@@ -28,10 +31,10 @@ pub(super) fn finish(end: &End<'_>, run: &mut Run) {
     let total = traffic.total();
     let sent = total.wire_bytes(ip) as f64;
 
+    add_samples(traffic, run);
     // The exact mean replaces that of the one-second samples.
-    run.set_distribution(metric::BANDWIDTH, traffic.sent_per_second.clone());
     add_rates(&mut run.metrics, &total, traffic.live_seconds.iter().sum(), ip);
-    add_busiest_nodes(&mut run.metrics, &traffic.counters_by_node, &traffic.live_seconds, ip);
+    add_busiest_nodes(run, &traffic.counters_by_node, &traffic.live_seconds, &uplink_limits(end.case), ip);
 
     run.metrics.set(metric::BANDWIDTH_TOTAL, sent);
     run.metrics.set(metric::BANDWIDTH_CLUSTER, sent / traffic.seconds());
@@ -54,6 +57,18 @@ pub(super) fn finish(end: &End<'_>, run: &mut Run) {
     add_kernel_count(end, &total, run);
 }
 
+fn add_samples(traffic: &Traffic<'_>, run: &mut Run) {
+    run.set_distribution(metric::BANDWIDTH, traffic.sent_per_second.clone());
+    run.recording.peaks.clone_from(&traffic.peaks);
+    let Some(peak) = Peak::highest(traffic.peaks.iter().copied()) else { return };
+
+    // The histogram rounds up, which would put a full link above its rate.
+    for statistic in metric::BANDWIDTH.parts() {
+        run.metrics.set(statistic, run.metrics.or_zero(statistic).min(peak.bytes_per_second));
+    }
+    run.details.evidence.peak = Some(peak);
+}
+
 /// Divides the totals by the nodes' combined uptime, so that message types add up and a crashed node only
 /// counts while it was up.
 fn add_rates(metrics: &mut Metrics, total: &TrafficCounters, node_seconds: f64, ip: IpVersion) {
@@ -74,16 +89,29 @@ fn add_rates(metrics: &mut Metrics, total: &TrafficCounters, node_seconds: f64, 
 }
 
 /// Percentiles use the nearest rank, so each is the rate of a real node. `seconds` has their uptimes.
-fn add_busiest_nodes(metrics: &mut Metrics, nodes: &[TrafficCounters], seconds: &[f64], ip: IpVersion) {
+fn add_busiest_nodes(
+    run: &mut Run,
+    nodes: &[TrafficCounters],
+    seconds: &[f64],
+    limits: &[u64],
+    ip: IpVersion,
+) {
     let shortest = seconds.iter().copied().fold(0.0, f64::max) * MIN_UPTIME_FRACTION;
-    let long_lived = nodes.iter().zip(seconds).filter(|&(_, &seconds)| seconds > 0.0 && seconds >= shortest);
-    let mut rates: Vec<_> = long_lived.map(|(node, seconds)| node.wire_bytes(ip) as f64 / seconds).collect();
-    rates.sort_by(f64::total_cmp);
+    let mut rates = Vec::new();
+    for (node, (counters, &seconds)) in nodes.iter().zip(seconds).enumerate() {
+        if seconds > 0.0 && seconds >= shortest {
+            // A queue keeps draining after a crash, which adds bytes but no uptime.
+            let limit = limits.get(node).copied().unwrap_or(u64::MAX);
+            rates.push(((counters.wire_bytes(ip) as f64 / seconds).min(limit as f64), node as u32));
+        }
+    }
+    rates.sort_by(|left, right| left.0.total_cmp(&right.0));
 
     for (metric, percent) in [(metric::BANDWIDTH_NODE_P99, 99), (metric::BANDWIDTH_NODE_MAX, 100)] {
         let rank = (rates.len() * percent).div_ceil(100);
-        metrics.set(metric, rates[..rank].last().copied().unwrap_or(0.0));
+        run.metrics.set(metric, rates[..rank].last().map_or(0.0, |&(rate, _)| rate));
     }
+    run.details.evidence.busiest_node = rates.last().map(|&(_, node)| node);
 }
 
 fn add_costs_per_write(traffic: &Traffic<'_>, total: &TrafficCounters, run: &mut Run) {
@@ -249,9 +277,10 @@ mod tests {
         let nodes = [sent(2, 0), sent(10, 5), TrafficCounters::default()];
         let mut total = nodes[0].clone();
         total.add(&nodes[1]);
-        let mut metrics = Metrics::default();
-        add_rates(&mut metrics, &total, 12.0, IpVersion::V4);
-        add_busiest_nodes(&mut metrics, &nodes, &[2.0, 10.0, 0.0], IpVersion::V4);
+        let mut run = Run::default();
+        add_rates(&mut run.metrics, &total, 12.0, IpVersion::V4);
+        add_busiest_nodes(&mut run, &nodes, &[2.0, 10.0, 0.0], &[], IpVersion::V4);
+        assert_eq!(run.details.evidence.busiest_node, Some(0));
 
         let wire = [2.0 * 110.0 + 1_274.0 + 5.0 * 28.0, 15.0 * 110.0 + 1_274.0 + 18.0 * 28.0];
         for (metric, expected) in [
@@ -261,7 +290,7 @@ mod tests {
             (metric::PAYLOAD, 1_360.0 / 12.0),
             (metric::BANDWIDTH_NODE_MAX, wire[0] / 2.0),
         ] {
-            assert_eq!(metrics.number(metric), Some(expected), "{metric}");
+            assert_eq!(run.metrics.number(metric), Some(expected), "{metric}");
         }
     }
 

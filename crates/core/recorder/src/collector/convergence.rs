@@ -1,14 +1,17 @@
 //! Measures convergence latency and counts the outcomes of writes.
 
+mod due;
 mod over_time;
 mod spread;
 
-use std::{cmp::Reverse, ops::Range};
+use std::{cmp::Reverse, collections::BTreeMap, ops::Range};
 
-use rumormill_protocol::{Dot, Time};
-use rumormill_results::{Anomaly, AnomalyKind, OutcomeCounts, Run, Value, WriteOutcome, metric};
+use rumormill_protocol::{Dot, Key, NodeId, Observations, Time};
+use rumormill_results::{
+    Anomaly, AnomalyKind, OutcomeCounts, Run, Value, WriteExample, WriteOutcome, metric,
+};
 
-use self::spread::WriteSpread;
+use self::{due::DueDeliveries, spread::WriteSpread};
 use crate::{
     collector::{Collector, End, Observation, write_sample::WriteSample},
     time::micros_between,
@@ -30,6 +33,16 @@ pub(crate) struct ConvergenceCollector {
     /// Totals over finished writes. Open writes are still in the ground truth.
     totals: ConvergenceTotals,
     clock_effects: ClockEffects,
+    /// Each writer's latest finished write that awaits the inspection. A node that lacks any of them lacks this one.
+    last_finished: BTreeMap<NodeId, Example>,
+}
+
+/// A write that may be quoted as undelivered. The earliest one sorts first.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Example {
+    due_at: Time,
+    dot: Dot,
+    key: Option<Key>,
 }
 
 /// Totals over the writes of the measured phase.
@@ -42,6 +55,11 @@ struct ConvergenceTotals {
     spread: WriteSpread,
     /// The first writes that a live node was missing.
     missing: Vec<(Dot, Anomaly)>,
+    /// The first undelivered write that some receiver never got.
+    first_stuck: Option<Example>,
+    /// The last one that its receivers got, but that a node lacks at the end.
+    last_found_missing: Option<Example>,
+    due: DueDeliveries,
 }
 
 /// Data for checking whether clock offsets or stalls distorted the latencies.
@@ -60,6 +78,10 @@ impl Collector for ConvergenceCollector {
         {
             if reach.awaits_inspection() {
                 self.totals.add_deliveries(reach, at, truth);
+                self.totals.due.add(reach, WriteOutcome::Delivered);
+                if self.last_finished.get(&reach.dot.writer).is_none_or(|last| last.dot < reach.dot) {
+                    self.last_finished.insert(reach.dot.writer, Example::new(reach));
+                }
             } else {
                 self.totals.add(reach, reach.outcome(at, truth), at, truth);
             }
@@ -82,8 +104,22 @@ impl Collector for ConvergenceCollector {
             };
             totals.add(reach, outcome, end.at, end.truth);
         });
-        let forgotten = writes.forgotten_outcomes(&receivers);
+        let mut forgotten = OutcomeCounts::default();
+        for (writer, outcomes) in writes.forgotten_outcomes(&receivers) {
+            forgotten.merge(&outcomes);
+            if outcomes.count(WriteOutcome::Undelivered) > 0 {
+                totals.last_found_missing =
+                    totals.last_found_missing.max(self.last_finished.get(&writer).cloned());
+            }
+        }
         totals.outcomes.merge(&forgotten);
+
+        if end.reports.contains(Observations::WRITES) {
+            let found_missing = forgotten.total() - forgotten.count(WriteOutcome::Delivered);
+            run.recording.outstanding = Some(totals.due.finish(end.at, found_missing));
+            run.details.evidence.undelivered_write =
+                totals.first_stuck.or(totals.last_found_missing).map(|write| write.describe(end));
+        }
 
         // An interrupted run can't tell whether its open writes would have arrived, so only finished writes can
         // be missing. Open ones still contribute lower bounds, because omitting them would flatter the latency.
@@ -115,8 +151,11 @@ impl ConvergenceCollector {
             missed_by_new_nodes: 0,
             spread: WriteSpread::new(truth),
             missing: Vec::new(),
+            first_stuck: None,
+            last_found_missing: None,
+            due: DueDeliveries::new(&truth.measured),
         };
-        Self { totals, clock_effects: ClockEffects::default() }
+        Self { totals, clock_effects: ClockEffects::default(), last_finished: BTreeMap::new() }
     }
 
     /// Sets the counts of writes, given the outcomes of those that measured nodes have issued.
@@ -160,6 +199,16 @@ impl ConvergenceCollector {
 impl ConvergenceTotals {
     fn add(&mut self, reach: &WriteCoverage<'_>, outcome: WriteOutcome, now: Time, truth: &GroundTruth) {
         self.outcomes.add(outcome, 1);
+        self.due.add(reach, outcome);
+        if outcome == WriteOutcome::Undelivered {
+            let example = Some(Example::new(reach));
+            if reach.completed().is_some() {
+                self.last_found_missing = self.last_found_missing.take().max(example);
+            } else if self.first_stuck.is_none() || example < self.first_stuck {
+                self.first_stuck = example;
+            }
+        }
+
         let is_gone = match outcome {
             WriteOutcome::Lost => true,
             // All its receivers went down without it.
@@ -201,6 +250,22 @@ impl ConvergenceTotals {
         self.missing.push((reach.dot, anomaly));
         self.missing.sort_by_key(|(dot, anomaly)| (anomaly.at_us, Reverse(*dot)));
         self.missing.truncate(MAX_MISSING);
+    }
+}
+
+impl Example {
+    fn new(reach: &WriteCoverage<'_>) -> Self {
+        let (due_at, key) = reach.request();
+        Self { due_at, dot: reach.dot, key: key.cloned() }
+    }
+
+    fn describe(self, end: &End<'_>) -> WriteExample {
+        let is_private = end.case.traced_workload().is_some();
+        WriteExample {
+            writer: self.dot.writer.0,
+            key: if is_private { None } else { self.key.map(|key| key.to_string()) },
+            at_seconds: (self.due_at - end.truth.measured.start).as_secs_f64(),
+        }
     }
 }
 

@@ -2,12 +2,14 @@
 //!
 //! This isn't a `Collector` because it needs no observations.
 
-use rumormill_net::{LinkCapacity, TrafficCounters};
-use rumormill_protocol::{IpVersion, NodeId, NodeSet};
+use rumormill_net::TrafficCounters;
+use rumormill_protocol::NodeId;
 use rumormill_results::{Run, metric};
-use rumormill_scenario::Case;
 
-use crate::{collector::End, traffic::Traffic};
+use crate::{
+    collector::End,
+    traffic::{Traffic, links::LinkRates},
+};
 
 /// Nodes that were up for less than this fraction of the phase are ignored because their rates are noisy.
 const MIN_UPTIME_FRACTION: f64 = 0.1;
@@ -77,75 +79,6 @@ fn busiest(
     }
 
     let (node, fraction) = busiest?;
-    // Utilization can exceed 1 because received bytes are counted when enqueued and modeled ACKs bypass the
-    // queue.
+    // Utilization can exceed 1 because received bytes are counted when enqueued, and a queue drains after a crash.
     Some((node, fraction.min(1.0)))
-}
-
-/// The limits of all links, in bits per second.
-struct LinkRates {
-    ip: IpVersion,
-    default_access: LinkCapacity,
-    groups: Vec<(NodeSet, LinkCapacity)>,
-    /// Indexed by node ID. Empty without zones.
-    zone_by_node: Vec<u8>,
-    /// Indexed by source and destination zone. Each sender has a separate link for each rate-limited path.
-    paths: Vec<Vec<Option<u64>>>,
-}
-
-impl LinkRates {
-    fn from_case(case: &Case) -> Self {
-        let network = &case.network;
-        let groups = case.group_link_rates().map(|(nodes, [up, down])| {
-            (nodes, LinkCapacity { up: up.bits_per_second, down: down.bits_per_second })
-        });
-
-        let zones = case.zones.len();
-        let mut paths = Vec::new();
-        for from in 0..zones {
-            paths.push((0..zones).map(|to| case.network_between(from, to).rate.bits_per_second).collect());
-        }
-
-        Self {
-            ip: network.ip,
-            default_access: LinkCapacity {
-                up: network.rate.bits_per_second,
-                down: network.downlink_rate.bits_per_second,
-            },
-            groups: groups.collect(),
-            zone_by_node: if zones > 0 { case.zone_of_nodes() } else { Vec::new() },
-            paths,
-        }
-    }
-
-    fn access(&self, node: NodeId) -> LinkCapacity {
-        let group = self.groups.iter().find(|(nodes, _)| nodes.contains(node));
-        group.map_or(self.default_access, |(_, access)| *access)
-    }
-
-    /// How many seconds a node's busiest outgoing link was in use, or `None` if none has a limit.
-    fn uplink(&self, node: NodeId, counters: &TrafficCounters) -> Option<f64> {
-        let paths =
-            self.zone_by_node.get(node.index()).map_or(&[][..], |&zone| &self.paths[usize::from(zone)]);
-
-        let mut common_bytes = counters.wire_bytes(self.ip);
-        let mut busy_seconds = Vec::new();
-        for (zone, rate) in paths.iter().enumerate() {
-            let Some(rate) = *rate else { continue };
-            let bytes = counters.wire_bytes_to_zones.get(zone).copied().unwrap_or(0);
-            common_bytes = common_bytes.saturating_sub(bytes);
-            busy_seconds.push(seconds_on_link(bytes, rate));
-        }
-
-        busy_seconds.extend(self.access(node).up.map(|rate| seconds_on_link(common_bytes, rate)));
-        busy_seconds.into_iter().reduce(f64::max)
-    }
-
-    fn downlink(&self, node: NodeId, counters: &TrafficCounters) -> Option<f64> {
-        self.access(node).down.map(|rate| seconds_on_link(counters.wire_bytes_received, rate))
-    }
-}
-
-fn seconds_on_link(bytes: u64, bits_per_second: u64) -> f64 {
-    bytes as f64 * 8.0 / bits_per_second.max(1) as f64
 }

@@ -72,7 +72,10 @@ impl Collector for WorkloadCollector {
 
         let writes = self.sizes.count() + self.deletes;
         if node_seconds <= 0.0 || state_bytes.is_none() && writes == 0 {
-            run.conditions.workload = Workload::default();
+            // A run that stopped before it could see any of this still describes the planned workload.
+            if !end.is_interrupted {
+                run.conditions.workload = Workload::default();
+            }
             return;
         }
 

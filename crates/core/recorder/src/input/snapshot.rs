@@ -1,6 +1,6 @@
 //! The counters and properties of a cluster, as a backend reads them.
 
-use rumormill_net::{NodeProgress, NodeSnapshot, TrafficCounters};
+use rumormill_net::{NodeProgress, NodeSnapshot, SentTotals, TrafficCounters};
 use rumormill_protocol::{IpVersion, Time};
 use rumormill_results::{Histogram, MachineUsage};
 use serde::{Deserialize, Serialize};
@@ -67,6 +67,8 @@ pub struct TimedSnapshot {
 pub struct ProgressSample {
     /// Traffic that all nodes sent since the run began.
     pub sent: TrafficCounters,
+    /// Each node's part of that, by node ID.
+    pub sent_by_node: Vec<SentTotals>,
     /// By node ID.
     pub nodes: Vec<NodeProgress>,
     /// How late nodes woke up for their timeouts, for all nodes since the run began.
@@ -79,9 +81,14 @@ pub struct ProgressSample {
 
 impl From<CounterSnapshot> for ProgressSample {
     fn from(snapshot: CounterSnapshot) -> Self {
-        let sent = snapshot.total();
-        let nodes = snapshot.nodes.iter().map(NodeSnapshot::sample_progress).collect();
-        Self { sent, nodes, lag: snapshot.lag, kernel_drops: snapshot.kernel_drops, busiest_host: None }
+        Self {
+            sent: snapshot.total(),
+            sent_by_node: snapshot.nodes.iter().map(|node| node.traffic_counters.totals()).collect(),
+            nodes: snapshot.nodes.iter().map(NodeSnapshot::sample_progress).collect(),
+            lag: snapshot.lag,
+            kernel_drops: snapshot.kernel_drops,
+            busiest_host: None,
+        }
     }
 }
 

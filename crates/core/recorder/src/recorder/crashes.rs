@@ -107,6 +107,7 @@ fn merge_detection(run: &mut Run, round: &mut Run) {
     });
     if is_round_worse {
         run.details.longest_false_positive_seconds = round.details.longest_false_positive_seconds;
+        run.details.evidence.false_positives = std::mem::take(&mut round.details.evidence.false_positives);
     }
 
     for (zone, later) in run.details.zones.values_mut().zip(round.details.zones.values()) {

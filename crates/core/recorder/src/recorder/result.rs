@@ -6,8 +6,8 @@ use itertools::Itertools;
 use rumormill_net::NodeSnapshot;
 use rumormill_protocol::{NodeId, Observations};
 use rumormill_results::{
-    Anomaly, AnomalyKind, Conditions, Details, FleetResult, Metrics, Optimization, Run, StrategyInfo, Trend,
-    Unit, Value, Verdict, code, mean, metric,
+    Anomaly, AnomalyKind, Conditions, Details, Evidence, FleetResult, Metrics, Optimization, Run,
+    StrategyInfo, Trend, Unit, Value, Verdict, code, mean, metric,
 };
 use rumormill_scenario::Case;
 
@@ -34,6 +34,7 @@ impl<'a> Recorder<'a> {
         let mut run = self.measure(outcome, &traffic, validate);
         if outcome.ending != Ending::Finished && traffic.seconds() == 0.0 {
             run.discard(|_| true);
+            run.details.evidence = Evidence::default();
         }
         run
     }
@@ -76,8 +77,13 @@ impl<'a> Recorder<'a> {
 
         let Run { conditions, details, metrics, .. } = &mut run;
         let faults = details.faults.iter().map(|fault| (fault.kind, fault.nodes));
-        conditions.count_events(faults, details.joined_nodes, details.departed_nodes);
-        conditions.workload.writes_per_second = metrics.or_zero(metric::OFFERED);
+        // A run that stopped before anything happened is still about the planned scenario.
+        if !end.is_interrupted || traffic.seconds() > 0.0 {
+            conditions.count_events(faults, details.joined_nodes, details.departed_nodes);
+        }
+        if !end.is_interrupted || metrics.or_zero(metric::OFFERED) > 0.0 {
+            conditions.workload.writes_per_second = metrics.or_zero(metric::OFFERED);
+        }
         conditions.gossip.reached_peers = reached_peers(self.case, traffic);
         conditions.revisions = revisions(self.case, metrics);
         if outcome.boot.lacks_membership {
@@ -262,4 +268,7 @@ fn discard_unreported(run: &mut Run, mut reports: Observations) {
         reports -= Observations::DISAPPEARANCES;
     }
     run.discard(|row| !reports.contains(row.needs));
+    if !run.metrics.has(metric::FALSE_POSITIVES) {
+        run.details.evidence.false_positives.clear();
+    }
 }

@@ -4,13 +4,16 @@ use std::{ops::Range, time::Duration};
 
 use rumormill_net::TrafficCounters;
 use rumormill_protocol::Time;
-use rumormill_results::Histogram;
+use rumormill_results::{Histogram, Peak};
 use rumormill_scenario::Case;
 
-use super::{IntervalCounts, SNAPSHOT_INTERVALS, Traffic};
+use super::{IntervalCounts, SNAPSHOT_INTERVALS, Traffic, links::uplink_limits};
 use crate::{CounterSnapshot, TimedSnapshot, truth::GroundTruth};
 
 const SECOND: Duration = Duration::from_secs(1);
+
+/// In a longer phase, consecutive seconds share a peak.
+const MAX_PEAKS: u64 = 32_768;
 
 /// Takes a full snapshot after each part of the phase, and the byte counts after each second.
 #[derive(Debug)]
@@ -42,8 +45,9 @@ impl Meter {
             after: None,
             parts: Vec::new(),
             samples: BandwidthSamples::new(
-                truth.measured.start,
+                truth.measured.clone(),
                 before.snapshot.sent_wire_bytes(case.network.ip),
+                uplink_limits(case),
             ),
             totals: Totals { traffic_counters: before.snapshot.total(), applied_writes: applied },
             applied_writes: applied..applied,
@@ -121,27 +125,41 @@ impl Meter {
             midpoint: self.midpoint,
             parts: self.parts,
             applied_writes: applied - self.applied_writes.start,
-            sent_per_second: self.samples.into_histogram(),
+            sent_per_second: self.samples.histogram,
+            peaks: self.samples.peaks,
             ..Traffic::between(case, truth, self.before, after)
         }
     }
 }
 
 /// Turns readings of the nodes' byte counters into samples.
-/// The samples add up to the bytes between the first and the last reading.
+///
+/// The samples add up to the bytes between the first and the last reading. If a late reading has more than a link can
+/// carry in a second, the rest belongs to the next one.
 #[derive(Debug)]
 pub(super) struct BandwidthSamples {
+    phase: Range<Time>,
     /// The start of the current second.
     since: Time,
     /// The bytes that each node had sent until then.
     sent_wire_bytes: Vec<u64>,
+    /// See [`uplink_limits`].
+    limits: Vec<u64>,
     histogram: Histogram,
+    peaks: Vec<Peak>,
 }
 
 impl BandwidthSamples {
     /// Begins the first second.
-    pub(super) fn new(start: Time, sent_wire_bytes: Vec<u64>) -> Self {
-        Self { since: start, sent_wire_bytes, histogram: Histogram::default() }
+    pub(super) fn new(phase: Range<Time>, sent_wire_bytes: Vec<u64>, limits: Vec<u64>) -> Self {
+        Self {
+            since: phase.start,
+            phase,
+            sent_wire_bytes,
+            limits,
+            histogram: Histogram::default(),
+            peaks: Vec::new(),
+        }
     }
 
     pub(super) fn current_second(&self) -> Range<Time> {
@@ -150,20 +168,32 @@ impl BandwidthSamples {
 
     /// Records a sample for each node that was up during the current second, according to `live_seconds`.
     pub(super) fn sample_bandwidth(&mut self, sent_wire_bytes: &[u64], live_seconds: &[f64]) {
-        for ((before, &now), &live) in self.sent_wire_bytes.iter_mut().zip(sent_wire_bytes).zip(live_seconds)
-        {
-            let bytes = now.saturating_sub(*before);
+        let mut busiest: Option<(usize, u64)> = None;
+        let readings = self.sent_wire_bytes.iter_mut().zip(sent_wire_bytes).zip(live_seconds);
+        for (node, ((before, &now), &live)) in readings.enumerate() {
+            let bytes = now.saturating_sub(*before).min(self.limits.get(node).copied().unwrap_or(u64::MAX));
             *before += bytes;
             // A leaving node already counts as down while it sends its last messages.
             if live > 0.0 || bytes > 0 {
                 self.histogram.record_value(bytes);
+                if busiest.is_none_or(|(_, most)| bytes > most) {
+                    busiest = Some((node, bytes));
+                }
             }
+        }
+
+        if let Some((node, bytes)) = busiest {
+            let at_seconds = (self.current_second().end.min(self.phase.end) - self.phase.start).as_secs_f64();
+            self.add_peak(Peak { node: node as u32, bytes_per_second: bytes as f64, at_seconds });
         }
         self.since += SECOND;
     }
 
-    pub(super) fn into_histogram(self) -> Histogram {
-        self.histogram
+    fn add_peak(&mut self, peak: Peak) {
+        let seconds_per_peak = (self.phase.end - self.phase.start).as_secs() / MAX_PEAKS + 1;
+        let is_shared = !(self.since - self.phase.start).as_secs().is_multiple_of(seconds_per_peak);
+        let earlier = self.peaks.pop_if(|_| is_shared);
+        self.peaks.extend(Peak::highest(earlier.into_iter().chain([peak])));
     }
 }
 
@@ -173,9 +203,33 @@ mod tests {
 
     #[test]
     fn a_silent_node_has_a_sample_and_a_dead_one_has_none() {
-        let mut samples = BandwidthSamples::new(Time::ZERO, vec![100, 100, 100]);
+        let mut samples =
+            BandwidthSamples::new(Time::ZERO..Time::ZERO + 2 * SECOND, vec![100; 3], Vec::new());
         samples.sample_bandwidth(&[400, 100, 150], &[1.0, 1.0, 0.5]);
         samples.sample_bandwidth(&[500, 100, 150], &[1.0, 1.0, 0.0]);
-        assert_eq!(samples.into_histogram().entries(), [(0, 2), (50, 1), (100, 1), (300, 1)]);
+        assert_eq!(samples.histogram.entries(), [(0, 2), (50, 1), (100, 1), (300, 1)]);
+    }
+
+    #[test]
+    fn a_late_reading_of_a_full_link_spills_into_the_next_second() {
+        let mut samples = BandwidthSamples::new(Time::ZERO..Time::ZERO + 2 * SECOND, vec![0], vec![1_000]);
+        samples.sample_bandwidth(&[1_030], &[1.0]);
+        samples.sample_bandwidth(&[2_000], &[1.0]);
+        assert_eq!(samples.histogram.entries(), [(1_000, 2)]);
+    }
+
+    #[test]
+    fn a_long_phase_keeps_the_time_of_its_peak() {
+        let seconds = 3 * MAX_PEAKS as u32;
+        let mut samples =
+            BandwidthSamples::new(Time::ZERO..Time::ZERO + seconds * SECOND, vec![0; 2], Vec::new());
+        for second in 1..=u64::from(seconds) {
+            samples.sample_bandwidth(&[10 * second, if second < 54_321 { 0 } else { 500 }], &[1.0; 2]);
+        }
+        assert!(samples.peaks.len() <= MAX_PEAKS as usize);
+        assert_eq!(
+            Peak::highest(samples.peaks),
+            Some(Peak { node: 1, bytes_per_second: 500.0, at_seconds: 54_321.0 })
+        );
     }
 }

@@ -115,7 +115,7 @@ struct OpenWrite {
     due_at: Time,
     /// When its latency starts. `None` unless it was requested and its writer has reported it.
     scheduled_at: Option<Time>,
-    /// Only set with [`Writes::tracks_keys`].
+    /// `None` unless it was requested.
     key: Option<Key>,
     value_bytes: usize,
     /// The time of the next write to the same key.
@@ -220,9 +220,7 @@ impl Writes {
         write.request_number = number;
         write.due_at = request.as_ref().map_or(at, |request| request.at);
         write.value_bytes = request.as_ref().and_then(|request| request.value_bytes).unwrap_or(0);
-        if self.tracks_keys {
-            write.key = request.as_ref().map(|request| request.key.clone());
-        }
+        write.key = request.as_ref().map(|request| request.key.clone());
         write.scheduled_at =
             request.as_ref().map(|request| if self.measures_latency_from_issue { at } else { request.at });
         request
@@ -236,7 +234,7 @@ impl Writes {
 
     /// The key of an open write, if keys are tracked.
     pub(crate) fn key(&self, dot: Dot) -> Option<&Key> {
-        self.open.get(&dot)?.key.as_ref()
+        self.open.get(&dot)?.key.as_ref().filter(|_| self.tracks_keys)
     }
 
     /// The number of nodes that have applied an open write.
@@ -424,11 +422,15 @@ impl Writes {
             && !self.open.contains_key(&dot)
     }
 
-    /// The outcomes of the forgotten writes that [awaited the inspection](WriteCoverage::awaits_inspection).
-    pub(crate) fn forgotten_outcomes(&self, receivers: &Receivers) -> OutcomeCounts<WriteOutcome> {
+    /// The outcomes of each writer's forgotten writes that [awaited the inspection](WriteCoverage::awaits_inspection).
+    pub(crate) fn forgotten_outcomes(
+        &self,
+        receivers: &Receivers,
+    ) -> Vec<(NodeId, OutcomeCounts<WriteOutcome>)> {
         let has_survivor = receivers.all().iter().any(|receiver| receivers.is_always_up(receiver.node));
-        let mut outcomes = OutcomeCounts::default();
+        let mut by_writer = Vec::new();
         for (&writer, writes) in &self.forgotten {
+            let mut outcomes = OutcomeCounts::default();
             // The outcome of a write that no live node stores. It isn't lost if its writer never went down.
             let if_gone = if receivers.is_always_up(writer) {
                 WriteOutcome::Undelivered
@@ -456,8 +458,9 @@ impl Writes {
             outcomes.add(WriteOutcome::Delivered, stored.by_all);
             outcomes.add(WriteOutcome::Undelivered, stored.by_some);
             outcomes.add(if_gone, stored.by_none);
+            by_writer.push((writer, outcomes));
         }
-        outcomes
+        by_writer
     }
 
     /// Whether every counted write was issued and has reached all live nodes.

@@ -48,6 +48,11 @@ impl Answer<'_> {
         }
     }
 
+    /// Whether the timeline explains the answer, because the scenario is eventful or the answer is about a peak.
+    pub(crate) fn needs_timeline(&self) -> bool {
+        self.summary.changes_over_time() || self.named_metrics().contains(&metric::BANDWIDTH_MAX)
+    }
+
     /// The latency that the user has limited, or else the one in the title.
     fn traded_latency(&self) -> Option<Metric> {
         let all = [self.limited_metrics(), self.leading_metrics(), MAIN_HISTOGRAMS.to_vec()];

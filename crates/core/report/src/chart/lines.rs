@@ -7,6 +7,7 @@ use super::{
     Axis, Chart, Drawing, Size, color,
     svg::{Anchor, BOLD, Position, Svg, text_width},
 };
+use crate::link::RowLink;
 
 /// Space for the title of the vertical axis.
 const TOP_MARGIN: f64 = 24.0;
@@ -52,6 +53,7 @@ pub(super) struct Mark {
     pub(super) has_failed: bool,
     pub(super) is_faded: bool,
     pub(super) has_ring: bool,
+    pub(super) link: Option<RowLink>,
 }
 
 /// A straight line or, with the class `fault-time`, a shaded area. Infinite coordinates end at the plot's edge.
@@ -237,12 +239,9 @@ impl<'a> Frame<'a> {
         }
 
         let fill = if mark.has_failed { "hollow" } else { "spot" };
-        self.svg.marker(
-            &format!("{fill}{}", if mark.is_faded { " faded" } else { "" }),
-            number,
-            (x, y),
-            &mark.tooltip,
-        );
+        let class = format!("{fill}{}", if mark.is_faded { " faded" } else { "" });
+        // A table has the same links, without hundreds of stops for the tab key.
+        self.svg.link(mark.link.as_ref(), false, |svg| svg.marker(&class, number, (x, y), &mark.tooltip));
         if mark.has_ring {
             self.svg.circle(&format!("thin {}", color(number)), (x, y), RING_RADIUS, "");
         }
@@ -281,12 +280,10 @@ impl<'a> Frame<'a> {
         for (index, (end, line)) in ends.iter().enumerate() {
             let lowest = self.bottom - 4.0 - LABEL_HEIGHT * (ends.len() - 1 - index) as f64;
             let y = end.max(free_from).min(lowest);
-            self.svg.text(
-                &format!("tag {}", color(line.color)),
-                Anchor::Start,
-                (self.right + 8.0, y + 4.0),
-                &line.name,
-            );
+            let class = format!("tag {}", color(line.color));
+            self.svg.toggle(line.color, |svg| {
+                svg.text(&class, Anchor::Start, (self.right + 8.0, y + 4.0), &line.name)
+            });
             free_from = y + LABEL_HEIGHT;
         }
     }

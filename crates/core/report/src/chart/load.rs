@@ -1,13 +1,16 @@
 //! Load test charts: sustained rate vs. a swept parameter, and throughput and latency vs. offered rate.
 
-use rumormill_results::{Metric, Parameter, Summary, Unit, Value, metric};
+use rumormill_results::{Metric, Parameter, Row, Summary, Unit, Value, metric};
 
 use super::{
     Axis, Chart, Drawing,
     lines::{Guide, LineChart, Mark},
     sweep::lines,
 };
-use crate::scale::Scale;
+use crate::{
+    link::{RowLink, row_links},
+    scale::Scale,
+};
 
 /// The latency axis ends at this multiple of what passes, because an overloaded step can take any time.
 const LATENCY_RANGE: f64 = 3.0;
@@ -21,10 +24,12 @@ pub(crate) fn sustained_chart(summary: &Summary) -> Option<Drawing<'static>> {
     let axis = Parameter::axis(&others)?.clone();
     others.retain(|other| other.key != axis.key);
 
+    let link = row_links(summary);
     let lines = lines(summary.load_tests().iter().filter(|test| test.is_conclusive()).filter_map(|test| {
         let value = Value { is_lower_bound: test.is_lower_bound(), ..Value::exact(test.sustained) };
         let mark = Mark::new(&test.name(), axis.position(&test.point)?, metric::SUSTAINED, value);
-        Some((summary.row_label(summary.reported_step(test)?, &others), vec![mark]))
+        let row = summary.reported_step(test)?;
+        Some((summary.row_label(row, &others), vec![Mark { link: link(row), ..mark }]))
     }));
     let y = Axis::new(
         "",
@@ -36,9 +41,18 @@ pub(crate) fn sustained_chart(summary: &Summary) -> Option<Drawing<'static>> {
 }
 
 /// Charts the throughput and the latency of a load test's steps against their rate.
-pub fn step_charts(summary: &Summary) -> Vec<Drawing<'static>> {
+pub(crate) fn step_charts(summary: &Summary) -> Vec<Drawing<'static>> {
+    linked_step_charts(summary, &row_links(summary))
+}
+
+/// The same for a test in progress, whose steps have no pages yet.
+pub fn live_step_charts(summary: &Summary) -> Vec<Drawing<'static>> {
+    linked_step_charts(summary, &|_| None)
+}
+
+fn linked_step_charts(summary: &Summary, link: &dyn Fn(&Row) -> Option<RowLink>) -> Vec<Drawing<'static>> {
     let chart = Chart::new("load-throughput", "Throughput", "writes delivered per second");
-    let mut throughput = step_chart(summary, metric::DELIVERED, chart);
+    let mut throughput = step_chart(summary, metric::DELIVERED, chart, link);
     let [start, end] = [0.0, 1.0].map(|position| throughput.x.scale.value(position));
     throughput.y = Axis::new("", Unit::Plain, throughput.x.scale);
     throughput.guides.push(Guide {
@@ -49,25 +63,52 @@ pub fn step_charts(summary: &Summary) -> Vec<Drawing<'static>> {
     });
     throughput.chart.captions.push("On the dotted diagonal, every offered write is delivered.".to_owned());
 
-    let latency =
-        step_chart(summary, metric::CONVERGENCE_P99, Chart::of("load-latency", metric::CONVERGENCE_P99));
+    let chart = Chart::of("load-latency", metric::CONVERGENCE_P99);
+    let latency = step_chart(summary, metric::CONVERGENCE_P99, chart, link);
     vec![throughput.drawing(), latency.drawing()]
 }
 
-fn step_chart(summary: &Summary, metric: Metric, chart: Chart) -> LineChart {
+fn step_chart(
+    summary: &Summary,
+    metric: Metric,
+    mut chart: Chart,
+    link: &dyn Fn(&Row) -> Option<RowLink>,
+) -> LineChart {
     let parameters = summary.parameters();
-    let steps = (0..summary.load_tests().len()).flat_map(|index| {
-        let test = &summary.load_tests()[index];
-        // A brief step can pass beyond the limit.
-        summary
-            .steps_by_rate(index)
-            .into_iter()
-            .filter(|(step, _)| !test.confirmed || !step.has_passed() || step.rate <= test.highest_passing)
-    });
-    let mut lines = lines(steps.filter_map(|(step, row)| {
-        let mark = Mark::new(&row.name(), step.rate, metric, row.metrics.get(metric)?);
-        Some((summary.row_label(row, &parameters), vec![Mark { has_failed: !step.has_passed(), ..mark }]))
-    }));
+    let mut marks = Vec::new();
+    let mut has_omitted_steps = false;
+    for (index, test) in summary.load_tests().iter().enumerate() {
+        let mut highest_failure = 0.0;
+        for (step, row) in summary.steps_by_rate(index) {
+            let Some(value) = row.metrics.get(metric) else { continue };
+            // A brief step can pass beyond the limit.
+            if test.confirmed && step.has_passed() && step.rate > test.highest_passing {
+                continue;
+            }
+
+            // Under overload, latency grows for as long as a step lasts, so a short one only has a lower bound.
+            let is_cut_short =
+                metric.is_latency() && !step.has_passed() && is_shorter(row, summary.reported_step(test));
+            let value = Value { is_lower_bound: value.is_lower_bound || is_cut_short, ..value };
+            if metric.is_latency() && !step.has_passed() {
+                if value.is_lower_bound && value.number < highest_failure {
+                    has_omitted_steps = true;
+                    continue;
+                }
+                highest_failure = value.number.max(highest_failure);
+            }
+
+            let mark = Mark::new(&row.name(), step.rate, metric, value);
+            let mark = Mark { has_failed: !step.has_passed(), link: link(row), ..mark };
+            marks.push((summary.row_label(row, &parameters), vec![mark]));
+        }
+    }
+    if has_omitted_steps {
+        chart
+            .captions
+            .push("A step that was cut short is left out if a lower rate has a higher p99.".to_owned());
+    }
+    let mut lines = lines(marks.into_iter());
 
     let mut guides = Guide::thresholds(summary, metric);
     let limit = guides.iter().map(|guide| guide.to.1).fold(0.0, f64::max);
@@ -110,6 +151,13 @@ fn step_chart(summary: &Summary, metric: Metric, chart: Chart) -> LineChart {
 
     let x = Axis::new("writes offered per second", Unit::Plain, rate_scale);
     LineChart { chart, x, y: Axis::new("", metric.unit, Scale::up_to(top)), lines, guides }
+}
+
+/// Whether a step was measured for less time than the one that its test reports.
+fn is_shorter(step: &Row, reported: Option<&Row>) -> bool {
+    let clusters = step.cluster().zip(reported.and_then(Row::cluster));
+    // Real time adds a few milliseconds to either.
+    clusters.is_some_and(|(own, usual)| own.measured_seconds + 0.5 < usual.measured_seconds)
 }
 
 fn rate_scale(summary: &Summary, rates: impl Iterator<Item = f64> + Clone) -> Scale {

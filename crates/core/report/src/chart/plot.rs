@@ -70,7 +70,7 @@ impl Plot {
                 named.flat_map(|&metric| curves(summary, &axis, metric)).collect()
             }
             View::Choices(_) => metrics.iter().copied().take(1).map(column).collect(),
-            _ if summary.rows.len() == 1 && summary.changes_over_time() => {
+            _ if summary.rows.len() == 1 && answer.needs_timeline() => {
                 vec![Box::new(|size| Timeline::new(report).draw(size))]
             }
             View::Figures | View::Table => Vec::new(),

@@ -1,10 +1,11 @@
 //! The scoreboard has a column per metric, in which each row has its value above a histogram or else a bar.
 
 use rumormill_results::{
-    Better, Histogram, Histograms, Metric, Report, Row, Statistic,
+    Better, Histogram, Histograms, Metric, Report, Row, Statistic, Summary,
     format::{NO_VALUE, pluralize},
     metric, units,
 };
+use rumormill_scenario::key;
 
 use super::{
     Chart, Size, color, colors,
@@ -15,6 +16,7 @@ use crate::{
     distribution::{bins, shared_scale},
     format::ratio,
     layout::{Cell, Ratios, with_warning_markers},
+    link::{RowLink, row_links},
     scale::Scale,
 };
 
@@ -36,6 +38,7 @@ pub(crate) struct Entry<'a> {
     pub(crate) name: String,
     pub(crate) color: usize,
     histograms: Option<&'a Histograms>,
+    link: Option<RowLink>,
 }
 
 impl<'a> Entry<'a> {
@@ -48,10 +51,11 @@ pub(crate) fn entries(report: &Report) -> Vec<Entry<'_>> {
     let summary = &report.summary;
     let parameters = summary.parameters();
     let colors = colors(summary.rows.iter().map(|row| row.variant.as_str()));
+    let link = row_links(summary);
     let entries = summary.rows.iter().enumerate().map(|(index, row)| {
         let name =
             with_warning_markers(&summary.row_label(row, &parameters), &[row.name()], &summary.warnings);
-        Entry { row, name, color: colors[index], histograms: report.histograms.get(index) }
+        Entry { row, name, color: colors[index], histograms: report.histograms.get(index), link: link(row) }
     });
     entries.collect()
 }
@@ -89,11 +93,27 @@ pub(crate) fn relative_column(report: &Report, size: Size) -> Chart {
     }
 
     let title = format!("Relative {}", report.summary.ratio_metric.metric().base_name);
-    let baseline = entries.iter().find(|entry| entry.row.relative == Some(1.0));
-    match ratios.choice.or(baseline.map(|entry| entry.name.clone())) {
-        Some(baseline) => Chart { svg, ..Chart::new("relative", &title, &format!("{baseline} = 1")) },
+    match ratios.choice.map(|choice| format!("{choice} = 1")).or_else(|| baseline(&report.summary, &entries))
+    {
+        Some(baseline) => Chart { svg, ..Chart::new("relative", &title, &baseline) },
         None => Chart { svg, ..Chart::new("relative", "Variant", "") },
     }
+}
+
+/// Says what the summary's own ratios refer to. Variants are compared within each point of a sweep.
+fn baseline(summary: &Summary, entries: &[Entry<'_>]) -> Option<String> {
+    let baselines: Vec<_> = entries.iter().filter(|entry| entry.row.relative == Some(1.0)).collect();
+    let first = baselines.first()?;
+    let is_shared = summary.rows.iter().all(|row| row.point.agrees_with(&first.row.point));
+    if is_shared || !summary.has_variants() {
+        return Some(format!("{} = 1", first.name));
+    }
+
+    let place = match &summary.parameters()[..] {
+        [only] if only.key == key::NODES.path => "cluster size",
+        _ => "point of the sweep",
+    };
+    Some(format!("{} = 1 at each {place}", first.row.variant))
 }
 
 /// A metric's column, which grows taller than `size` if needed. A single row needs a histogram.
@@ -173,7 +193,9 @@ fn missing_caption(entries: &[Entry<'_>], metric: Metric, count: u64) -> String 
 fn draw_name(svg: &mut Svg, top: f64, entry: &Entry<'_>, class: &str, value: &str) {
     let room = (svg.width() - 22.0) / BOLD - text_width(value);
     svg.rect(&format!("fill {}", color(entry.color)), (0.0, top + BASELINE - 9.0), (9.0, 9.0), &entry.name);
-    svg.text("label", Anchor::Start, (16.0, top + BASELINE), &truncate(&entry.name, room));
+    svg.link(entry.link.as_ref(), true, |svg| {
+        svg.text("label", Anchor::Start, (16.0, top + BASELINE), &truncate(&entry.name, room));
+    });
     svg.text(class, Anchor::End, (svg.width(), top + BASELINE), value);
 }
 

@@ -1,7 +1,7 @@
 //! Lays out charts as a standalone SVG for slides and papers.
 
 use itertools::Itertools;
-use rumormill_results::Status;
+use rumormill_results::{Status, Warning};
 
 use super::{
     Chart, Drawing, Size,
@@ -36,8 +36,8 @@ pub(super) fn slide(layout: &Layout, title: &str, drawings: &[Drawing<'_>]) -> O
 
     let mut conditions = vec![layout.brief.clone()];
     if !layout.warnings.is_empty() {
-        let codes = layout.warnings.iter().map(|warning| warning.code.as_str()).unique().collect_vec();
-        conditions.push(format!("warnings: {}", codes.join(", ")));
+        let problems = layout.warnings.iter().map(Warning::phrase).unique().join(", ");
+        conditions.push(format!("Warning: {problems}"));
     }
     if layout.status >= Status::Fail {
         conditions.push(layout.status.to_string());

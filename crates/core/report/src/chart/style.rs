@@ -81,6 +81,7 @@ const CLASSES: &[(&str, &[Property])] = &[
     ("tick", &[Fill(SOFT), SMALL]),
     ("stage-label", &[Fill(SOFT), SMALL]),
     ("fault-label", &[Fill(BAD), SMALL]),
+    ("peak-label", &[Tinted("fill"), SMALL]),
     ("recovery-label", &[Fill(GOOD), SMALL]),
     // Axes and guides
     ("background", &[Fill(CARD)]),

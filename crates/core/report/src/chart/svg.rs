@@ -3,6 +3,7 @@
 use rumormill_results::{is_hidden, text::paragraph};
 
 use super::{color, style};
+use crate::link::RowLink;
 
 /// Approximate width of a character in labels.
 const CHARACTER_PX: f64 = 7.4;
@@ -45,6 +46,8 @@ pub(crate) struct Svg {
 enum Fragment {
     Markup(String),
     Classes(Vec<String>),
+    /// Markup for links and the keyboard, which a standalone file omits.
+    Interactive(String),
 }
 
 /// Horizontal text alignment.
@@ -194,6 +197,27 @@ impl Svg {
         }
     }
 
+    /// Makes whatever `draw` adds lead to a row's page. The tab key skips it unless it `is_tab_stop`.
+    pub(super) fn link(&mut self, link: Option<&RowLink>, is_tab_stop: bool, draw: impl FnOnce(&mut Self)) {
+        let Some(RowLink { id, name }) = link else { return draw(self) };
+        let skip = if is_tab_stop { "" } else { r#" tabindex="-1""# };
+        self.body.push(Fragment::Interactive(format!(
+            r##"<a href="#{id}" aria-label="{}"{skip}>"##,
+            escape(name)
+        )));
+        draw(self);
+        self.body.push(Fragment::Interactive("</a>".to_owned()));
+    }
+
+    /// Makes whatever `draw` adds show or hide the line with this color.
+    pub(super) fn toggle(&mut self, number: usize, draw: impl FnOnce(&mut Self)) {
+        let start =
+            format!(r#"<g data-color="{}" role="button" tabindex="0" aria-pressed="true">"#, color(number));
+        self.body.push(Fragment::Interactive(start));
+        draw(self);
+        self.body.push(Fragment::Interactive("</g>".to_owned()));
+    }
+
     /// Inserts another chart.
     pub(super) fn nest(&mut self, at: Position, svg: &Self) {
         let x = px(at.0);
@@ -206,7 +230,9 @@ impl Svg {
     /// Serializes the chart as a standalone file.
     pub(super) fn finish_standalone(&self, label: &str, fonts: &str) -> String {
         let root = format!(r#"svg xmlns="http://www.w3.org/2000/svg" font-family="{fonts}""#);
-        self.serialize(&root, label, style::attributes) + "\n"
+        let mut still = self.clone();
+        still.body.retain(|fragment| !matches!(fragment, Fragment::Interactive(_)));
+        still.serialize(&root, label, style::attributes) + "\n"
     }
 
     /// Serializes the chart for a page. `label` describes it for screen readers.
@@ -218,13 +244,16 @@ impl Svg {
         let width = px(self.width);
         let height = px(self.height);
         let label = escape(label);
+        // Screen readers don't look inside an image.
+        let is_interactive = self.body.iter().any(|fragment| matches!(fragment, Fragment::Interactive(_)));
+        let role = if is_interactive { "group" } else { "img" };
         let mut text = format!(
-            "<{root} viewBox=\"0 0 {width} {height}\" width=\"{width}\" height=\"{height}\" role=\"img\" \
+            "<{root} viewBox=\"0 0 {width} {height}\" width=\"{width}\" height=\"{height}\" role=\"{role}\" \
              aria-label=\"{label}\">"
         );
         for fragment in &self.body {
             match fragment {
-                Fragment::Markup(markup) => text += markup,
+                Fragment::Markup(markup) | Fragment::Interactive(markup) => text += markup,
                 Fragment::Classes(classes) => text += &attributes(classes),
             }
         }
@@ -302,8 +331,9 @@ fn path(points: &[Position]) -> Option<String> {
 
 /// Rounds to a tenth of a pixel. Infinite and undefined values become 0.
 fn px(value: f64) -> String {
-    let text = format!("{:.1}", if value.is_finite() { value } else { 0.0 });
-    text.strip_suffix(".0").map_or_else(|| text.clone(), str::to_owned)
+    // The shortest form is much faster to print than a fixed precision. Adding 0 turns -0 into 0.
+    let rounded = (value * 10.0).round() / 10.0 + 0.0;
+    if rounded.is_finite() { rounded } else { 0.0 }.to_string()
 }
 
 #[cfg(test)]

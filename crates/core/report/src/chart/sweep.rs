@@ -6,7 +6,10 @@ use super::{
     Axis, Chart, Drawing, MAX_VARIANTS, colors, group_by,
     lines::{Guide, Line, LineChart, Mark},
 };
-use crate::scale::Scale;
+use crate::{
+    link::{RowLink, row_links},
+    scale::Scale,
+};
 
 /// With more lines, a metric gets one chart per value of another parameter.
 const MAX_LINES: usize = 5;
@@ -42,12 +45,15 @@ pub(crate) fn curves<'a>(summary: &Summary, axis: &Parameter, metric: Metric) ->
         Scale::fitting(values.chain(guides.iter().map(|guide| guide.to.1.into()))),
     );
 
+    let link = row_links(summary);
     let mut drawings = Vec::new();
     for (place, rows) in group_by(rows, |row| panel.as_ref().map(|panel| panel.phrase(&row.point) + ": ")) {
         let mut chart = Chart::of("lines", metric);
         chart.title.insert_str(0, &place.unwrap_or_default());
 
-        let named = rows.into_iter().map(|row| (summary.row_label(row, &others), marks(row, metric, axis)));
+        let named = rows
+            .into_iter()
+            .map(|row| (summary.row_label(row, &others), marks(row, metric, axis, link(row))));
         let mut lines = lines(named);
         if lines.len() > MAX_VARIANTS {
             chart
@@ -73,12 +79,12 @@ pub(super) fn lines(marks: impl Iterator<Item = (String, Vec<Mark>)>) -> Vec<Lin
 }
 
 /// A row that lacks the axis' key is drawn as a level line.
-fn marks(row: &Row, metric: Metric, axis: &Parameter) -> Vec<Mark> {
+fn marks(row: &Row, metric: Metric, axis: &Parameter, link: Option<RowLink>) -> Vec<Mark> {
     let own = row.point.value(&axis.key);
     let values = axis.values.iter().filter(|value| own.is_empty() || **value == own);
     let marks = values.filter_map(|value| {
         let mark = Mark::new(&row.name(), axis.number(value)?, metric, row.metrics.valid(metric)?);
-        Some(Mark { has_failed: row.status == Status::Fail, ..mark })
+        Some(Mark { has_failed: row.status == Status::Fail, link: link.clone(), ..mark })
     });
     marks.collect()
 }

@@ -4,24 +4,26 @@ mod marks;
 mod panels;
 
 use rumormill_results::{
-    FaultReport, Phase, Report, SampledRate, SeriesInterval, Threshold, Unit, downsample,
+    FaultReport, Peak, Phase, Report, Run, SampledRate, SeriesInterval, Summary, Threshold, Unit, downsample,
     format::{NO_VALUE, short_number},
 };
 use serde_json::json;
 
 use self::{
     marks::Marks,
-    panels::{PANELS, Panel, Signal},
+    panels::{PANELS, Panel, Role, Signal},
 };
 use super::{
     Chart, MAX_VARIANTS, Size, color, colors,
-    svg::{Anchor, BOLD, Svg, text_width},
+    svg::{Anchor, BOLD, Svg, text_width, truncate},
 };
-use crate::scale::Scale;
+use crate::{format::moment, scale::Scale};
 
 /// Space for the y-axis labels.
 const LEFT: f64 = 66.0;
 const TITLE_HEIGHT: f64 = 26.0;
+/// Space above the bandwidth panel, for the name of the node that peaked.
+const PEAK_LABEL_HEIGHT: f64 = 12.0;
 const AXIS_HEIGHT: f64 = 20.0;
 /// Approximate spacing between time labels.
 const TICK_SPACING: f64 = 70.0;
@@ -49,9 +51,24 @@ pub struct Track {
     pub measured_seconds: Option<f64>,
     /// Whether the nodes joined through a seed. Otherwise their boot says nothing about the protocol.
     pub has_joined: bool,
+    /// The highest second of the measured phase, whose time a long series no longer has.
+    pub peak: Option<Peak>,
 }
 
 impl Track {
+    fn new(run: &Run) -> Self {
+        Self {
+            variant: run.labels.variant.clone(),
+            label: run.labels.variant.clone(),
+            intervals: run.recording.series.clone(),
+            faults: run.details.faults.clone(),
+            stage_starts_seconds: run.details.stages.iter().map(|stage| stage.start_seconds).collect(),
+            measured_seconds: Some(run.conditions.measured_seconds),
+            has_joined: run.details.has_joined,
+            peak: run.details.evidence.peak,
+        }
+    }
+
     /// The intervals worth showing, which start with the warm-up once there is one.
     fn shown_intervals(&self) -> &[SeriesInterval] {
         let startup = [Phase::Boot, Phase::Settle].map(Phase::name);
@@ -67,8 +84,10 @@ pub struct Timeline {
     pub tracks: Vec<Track>,
     /// Those on a metric without a panel are ignored.
     pub thresholds: Vec<Threshold>,
-    /// Whether the result has further seeds, which aren't shown.
-    pub is_first_seed: bool,
+    /// Which run is shown, if there are several.
+    pub subtitle: String,
+    /// Whether the scenario has faults, churn, stages or a trace.
+    pub is_eventful: bool,
 }
 
 /// A track at the chart's resolution.
@@ -89,22 +108,28 @@ struct TimeAxis {
 }
 
 impl Timeline {
+    /// The first seed of each row, unless the only row has a run that says more.
     pub(crate) fn new(report: &Report) -> Self {
-        let mut tracks = Vec::new();
-        for run in &report.first_runs {
-            tracks.push(Track {
-                variant: run.labels.variant.clone(),
-                label: run.labels.variant.clone(),
-                intervals: run.recording.series.clone(),
-                faults: run.details.faults.clone(),
-                stage_starts_seconds: run.details.stages.iter().map(|stage| stage.start_seconds).collect(),
-                measured_seconds: Some(run.conditions.measured_seconds),
-                has_joined: run.details.has_joined,
-            });
+        let summary = &report.summary;
+        if let [row] = &summary.rows[..]
+            && let Some(run) = report.row_charts.get(&0).and_then(|charts| charts.run.as_ref())
+        {
+            let shown = summary.shown_run(row).filter(|_| row.samples.runs > 1);
+            let subtitle = shown.map(|entry| format!("run {} of {}", entry.repetition, row.samples.runs));
+            return Self::of_runs(summary, [run], subtitle.unwrap_or_default());
         }
 
-        let is_first_seed = report.summary.rows.iter().any(|row| row.samples.runs > 1);
-        Self { tracks, thresholds: report.summary.parsed_thresholds(), is_first_seed }
+        let has_other_seeds = summary.rows.iter().any(|row| row.samples.runs > 1);
+        Self::of_runs(summary, &report.first_runs, if has_other_seeds { "first seed" } else { "" }.to_owned())
+    }
+
+    fn of_runs<'a>(summary: &Summary, runs: impl IntoIterator<Item = &'a Run>, subtitle: String) -> Self {
+        Self {
+            tracks: runs.into_iter().map(Track::new).collect(),
+            thresholds: summary.parsed_thresholds(),
+            subtitle,
+            is_eventful: summary.changes_over_time(),
+        }
     }
 
     /// Draws the panels that have data, growing taller than `size` if needed.
@@ -125,10 +150,12 @@ impl Timeline {
         let marks = Marks::new(&tracks, axis);
         let mut parts = vec![marks.header(&tracks)];
         let mut signals = Vec::new();
-        for panel in &PANELS {
+        let mut lasts = tracks.iter().filter_map(|drawn| drawn.track.intervals.last());
+        let is_eventful = self.is_eventful || lasts.any(|last| last.outstanding > Some(0));
+        for panel in PANELS.iter().filter(|panel| is_eventful || panel.role != Role::Staleness) {
             if let Some(svg) = self.draw_panel(panel, &tracks, &marks, axis) {
                 parts.push(svg);
-                signals.extend(panel.signals.iter().map(|signal| (signal, panel.unit)));
+                signals.extend(panel.signals_in(&tracks).map(|signal| (signal, panel.unit)));
             }
         }
 
@@ -138,8 +165,8 @@ impl Timeline {
         Some(Chart {
             kind: "timeline",
             title: "Timeline".to_owned(),
-            subtitle: if self.is_first_seed { "first seed" } else { "" }.to_owned(),
-            captions: captions(&tracks),
+            subtitle: self.subtitle.clone(),
+            captions: captions(&tracks, is_eventful),
             legend: if self.tracks.len() > 1 { legend.collect() } else { Vec::new() },
             svg,
         })
@@ -158,32 +185,35 @@ impl Timeline {
         thresholds.sort_by(|left, right| left.0.total_cmp(&right.0));
 
         let scale = panel.scale(tracks, thresholds.iter().map(|(value, _)| *value))?;
-        let bottom = TITLE_HEIGHT + panel.height;
+        let top = if panel.role == Role::Bandwidth { TITLE_HEIGHT + PEAK_LABEL_HEIGHT } else { TITLE_HEIGHT };
+        let bottom = top + panel.height;
         let y = |value: f64| bottom - scale.position(value) * panel.height;
 
         let mut svg = Svg::new(axis.right, bottom + AXIS_HEIGHT);
-        draw_title(&mut svg, panel, scale);
-        svg.axis(axis.ticks(), (TITLE_HEIGHT, bottom));
+        draw_title(&mut svg, panel, tracks, scale);
+        svg.axis(axis.ticks(), (top, bottom));
         for tick in panel.ticks(scale) {
             svg.line("grid", (LEFT, y(tick)), (axis.right, y(tick)));
             svg.text("tick", Anchor::End, (LEFT - 6.0, y(tick) + 4.0), &panel.unit.show_short(tick));
         }
         svg.line("grid", (LEFT, bottom), (axis.right, bottom));
-        marks.draw(&mut svg, TITLE_HEIGHT, bottom);
+        marks.draw(&mut svg, top, bottom);
 
         for track in tracks {
             for signal in panel.signals {
                 draw_signal(&mut svg, track, signal, axis, &y);
             }
         }
-        if panel.unit == Unit::Seconds {
-            label_stalls(&mut svg, tracks, axis);
+        match panel.role {
+            Role::Latency => label_stalls(&mut svg, tracks, axis),
+            Role::Bandwidth => label_peak(&mut svg, tracks, axis, &y),
+            Role::Staleness | Role::Plain => {}
         }
 
         let mut free_above = f64::INFINITY;
         for (value, text) in thresholds {
             svg.line("fault", (LEFT, y(value)), (axis.right, y(value)));
-            let baseline = (y(value) - 4.0).max(TITLE_HEIGHT + 24.0);
+            let baseline = (y(value) - 4.0).max(top + 24.0);
             if baseline < free_above {
                 svg.text("fault-label", Anchor::End, (axis.right - 4.0, baseline), &text);
                 free_above = baseline - 12.0;
@@ -221,24 +251,14 @@ fn start_seconds(interval: &SeriesInterval) -> f64 {
     interval.time_seconds - interval.seconds
 }
 
-/// Formats a moment as `12.5 s`, or as `1:02:03` from ten minutes on.
-fn moment(seconds: f64) -> String {
-    if seconds < 600.0 {
-        // Adding 0 turns -0 into 0.
-        return format!("{} s", (seconds * 10.0).round() / 10.0 + 0.0);
-    }
-    let seconds = seconds.round() as u64;
-    format!("{}:{:02}:{:02}", seconds / 3_600, seconds / 60 % 60, seconds % 60)
-}
-
 /// Draws the title, followed by a key to the line styles and the scale.
-fn draw_title(svg: &mut Svg, panel: &Panel, scale: Scale) {
+fn draw_title(svg: &mut Svg, panel: &Panel, tracks: &[DrawnTrack<'_>], scale: Scale) {
     const BASELINE: f64 = 16.0;
     svg.text("label", Anchor::Start, (0.0, BASELINE), panel.title);
 
     let mut x = text_width(panel.title) * BOLD + 8.0;
     if panel.signals.len() > 1 {
-        for signal in panel.signals {
+        for signal in panel.signals_in(tracks) {
             svg.line(&format!("{} key", signal.style), (x, BASELINE - 4.0), (x + 16.0, BASELINE - 4.0));
             svg.text("tick", Anchor::Start, (x + 20.0, BASELINE), signal.name);
             x += text_width(signal.name) + 26.0;
@@ -296,6 +316,30 @@ fn label_stalls(svg: &mut Svg, tracks: &[DrawnTrack<'_>], axis: TimeAxis) {
     }
 }
 
+/// Names the node that peaked, in the measured phase if there is one.
+fn label_peak(svg: &mut Svg, tracks: &[DrawnTrack<'_>], axis: TimeAxis, y: &dyn Fn(f64) -> f64) {
+    let peaks = tracks.iter().filter_map(|drawn| {
+        let so_far = || Peak::highest(drawn.intervals.iter().filter_map(|interval| interval.peak));
+        Some((drawn, drawn.track.peak.or_else(so_far)?))
+    });
+    let highest =
+        peaks.max_by(|(_, left), (_, right)| left.bytes_per_second.total_cmp(&right.bytes_per_second));
+    let Some((drawn, peak)) = highest.filter(|(_, peak)| peak.bytes_per_second > 0.0) else { return };
+
+    let owner = if tracks.len() > 1 { format!("{}: ", drawn.track.variant) } else { String::new() };
+    let rate = Unit::Rate.show(peak.bytes_per_second);
+    let text = format!("{owner}n{} peaks at {rate} at {}", peak.node, moment(peak.at_seconds));
+    let x = axis.x(peak.at_seconds);
+    svg.circle(&format!("spot {}", color(drawn.color)), (x, y(peak.bytes_per_second)), 2.0, "");
+    let position = (x, TITLE_HEIGHT + PEAK_LABEL_HEIGHT - 6.0);
+    svg.text(
+        &format!("peak-label {}", color(drawn.color)),
+        Anchor::Middle,
+        position,
+        &truncate(&text, axis.right),
+    );
+}
+
 /// The JSON behind the tooltip. Each of a track's rows is `[left x, right x, time, cells...]`, and
 /// the first one that covers the pointer is shown.
 fn readings(tracks: &[DrawnTrack<'_>], signals: &[(&Signal, Unit)], axis: TimeAxis) -> String {
@@ -306,14 +350,18 @@ fn readings(tracks: &[DrawnTrack<'_>], signals: &[(&Signal, Unit)], axis: TimeAx
             Some(SampledRate { mean, min, max }) if min < max => {
                 format!("{} (max {})", unit.show(mean), unit.show(max))
             }
-            Some(value) => unit.show(value.mean),
+            Some(value) => unit.show(value.mean) + &(signal.note)(interval).unwrap_or_default(),
             None => NO_VALUE.to_owned(),
         });
         let texts = [moment(interval.time_seconds), interval.phase.clone()].into_iter().chain(cells);
         edges.into_iter().chain(texts.map(Into::into)).collect::<Vec<_>>()
     };
 
-    let names: Vec<_> = ["phase"].into_iter().chain(signals.iter().map(|(signal, _)| signal.name)).collect();
+    let name = |(signal, unit): &(&Signal, Unit)| match (signal.name, unit) {
+        ("mean", Unit::Rate) => "mean bandwidth",
+        (name, _) => name,
+    };
+    let names: Vec<_> = ["phase"].into_iter().chain(signals.iter().map(name)).collect();
     let tracks = tracks.iter().map(|drawn| {
         let rows: Vec<_> = drawn.intervals.iter().map(row).collect();
         json!({ "label": drawn.track.label, "color": color(drawn.color), "rows": rows })
@@ -321,13 +369,17 @@ fn readings(tracks: &[DrawnTrack<'_>], signals: &[(&Signal, Unit)], axis: TimeAx
     json!({ "names": names, "tracks": tracks.collect::<Vec<_>>() }).to_string()
 }
 
-fn captions(tracks: &[DrawnTrack<'_>]) -> Vec<String> {
+fn captions(tracks: &[DrawnTrack<'_>], is_eventful: bool) -> Vec<String> {
     let mut captions = vec![
         "Time 0 is the start of the measured phase. A write's latency is plotted when it reaches its last \
          node, and one that has reached half of the nodes counts as half delivered. Suspected nodes include \
          those wrongly declared dead."
             .to_owned(),
     ];
+
+    if is_eventful && tracks.iter().flat_map(|track| &track.intervals).any(|at| at.outstanding > Some(0)) {
+        captions.push("A measured write is outstanding once for each node that still lacks it.".to_owned());
+    }
 
     let mut rates = tracks
         .iter()

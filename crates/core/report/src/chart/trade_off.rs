@@ -8,7 +8,7 @@ use super::{
     Axis, Chart, Drawing, colors, group_by,
     lines::{Guide, Line, LineChart, Mark},
 };
-use crate::scale::Scale;
+use crate::{link::row_links, scale::Scale};
 
 /// Draws a line along the first setting for each combination of the others, and shades what fails a threshold.
 pub(crate) fn trade_off<'a>(summary: &Summary, metrics: [Metric; 2]) -> Drawing<'a> {
@@ -21,13 +21,14 @@ pub(crate) fn trade_off<'a>(summary: &Summary, metrics: [Metric; 2]) -> Drawing<
         plot.chart.subtitle += &format!(", and labels give the {}", nouns(others));
     }
 
+    let link = row_links(summary);
     let groups = group_by(&summary.rows, |row| summary.row_label(row, others));
     for ((_, rows), color) in
         groups.iter().zip(colors(groups.iter().map(|(_, rows)| rows[0].variant.as_str())))
     {
         let marks = rows.iter().filter_map(|row| {
             let label = if others.is_empty() { values(row, along) } else { String::new() };
-            Some(Mark { label, has_ring: summary.is_cheapest(row), ..mark(row, metrics)? })
+            Some(Mark { label, has_ring: summary.is_cheapest(row), link: link(row), ..mark(row, metrics)? })
         });
         let mut line = Line::through(rows[0].variant.clone(), color, marks.collect());
         if let Some(last) = line.marks.last_mut() {

@@ -11,7 +11,7 @@ use hdrhistogram::serialization::{
     Deserializer, V2DeflateSerializer,
     interval_log::{IntervalLogIterator, IntervalLogWriterBuilder, LogEntry, Tag},
 };
-use rumormill_results::{Histogram, Histograms, StageResult};
+use rumormill_results::{Histogram, Histograms, Metric, StageResult};
 
 use super::FileProblem;
 
@@ -51,8 +51,8 @@ pub(crate) fn write<'a>(
     Some(log)
 }
 
-/// Reads a log. Stages and unknown metrics are ignored.
-pub(crate) fn read(log: &[u8]) -> Result<Histograms, FileProblem> {
+/// Reads the histograms of the `wanted` metrics from a log.
+pub(crate) fn read(log: &[u8], wanted: &[Metric]) -> Result<Histograms, FileProblem> {
     let mut histograms = Histograms::default();
     let mut deserializer = Deserializer::new();
     for entry in IntervalLogIterator::new(log) {
@@ -61,7 +61,7 @@ pub(crate) fn read(log: &[u8]) -> Result<Histograms, FileProblem> {
         };
 
         let tag = interval.tag().map(|tag| tag.as_str().to_owned()).unwrap_or_default();
-        if let Some(metric) = Histograms::metrics().find(|metric| metric.base_name == tag) {
+        if let Some(metric) = wanted.iter().copied().find(|metric| metric.base_name == tag) {
             let histogram = decode(&mut deserializer, interval.encoded_histogram());
             histograms.set(metric, histogram.ok_or(FileProblem::InvalidHistogram(tag))?);
         }
@@ -93,7 +93,7 @@ mod tests {
             let mut histograms = Histograms::default();
             histograms.set(metric::DETECTION, histogram.clone());
             let log = write(0.0, &histograms, []).expect("there is a distribution");
-            let read = read(&log)
+            let read = read(&log, &[metric::DETECTION])
                 .expect("serialized output should parse")
                 .get(metric::DETECTION)
                 .map(Histogram::summary);

@@ -7,7 +7,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rumormill_results::{FaultReport, Metric, Run, SampledRate, SeriesInterval, Statistic, metric};
+use rumormill_results::{FaultReport, Metric, Peak, Run, SampledRate, SeriesInterval, Statistic, metric};
 
 use super::{
     FileProblem,
@@ -58,6 +58,10 @@ pub(crate) fn write(run: &Run) -> Option<String> {
             let rate = at.bytes_per_second_by_category.get(name).copied().unwrap_or(0.0);
             line.number(format!("{}:{name}", metric::BANDWIDTH_CLUSTER), rate);
         }
+
+        line.number(metric::BANDWIDTH_MAX, at.peak.map(|peak| peak.bytes_per_second));
+        line.number("busiest_node", at.peak.map(|peak| f64::from(peak.node)));
+        line.number("outstanding", at.outstanding.map(|deliveries| deliveries as f64));
         line
     }))
 }
@@ -110,9 +114,17 @@ pub(crate) fn read(text: &str) -> Result<Vec<SeriesInterval>, FileProblem> {
         let fields = rows[0].iter().zip(row).filter(|(_, text)| !text.is_empty());
         let fields = Fields(fields.map(|(column, text)| (column.as_str(), text.as_str())).collect());
         let run_seconds = fields.required("run_s")?;
+        let at_seconds = fields.required("time_s")?;
+        let peak = fields.optional("busiest_node")?.zip(fields.optional(metric::BANDWIDTH_MAX)?);
         intervals.push(SeriesInterval {
             seconds: (run_seconds - intervals.last().map_or(0.0, |last| last.run_seconds)).max(0.0),
-            time_seconds: fields.required("time_s")?,
+            time_seconds: at_seconds,
+            peak: peak.map(|(node, bytes_per_second)| Peak {
+                node: node as u32,
+                bytes_per_second,
+                at_seconds,
+            }),
+            outstanding: fields.optional("outstanding")?.map(|deliveries| deliveries as u64),
             run_seconds,
             phase: fields.0.get("phase").copied().unwrap_or_default().to_owned(),
             nodes_up: fields.required("live_nodes")? as u64,

@@ -36,21 +36,25 @@ pub(super) fn heading(title: &str, subtitle: &str) -> Html {
     html! { h2 { (title) " " small { (subtitle) } } }
 }
 
-/// Includes a wide and a narrow version of a chart, so that CSS can show whichever fits.
+/// Includes a wide and a narrow version of a chart if they differ, so that CSS can show whichever fits.
 pub(super) fn versions(wide: &Chart, narrow: &Chart) -> Html {
+    let [wide, narrow] = [wide, narrow].map(|chart| drawing(chart).into_string());
+    if wide == narrow {
+        return html! { div { (Html::from_already_escaped(wide)) } };
+    }
+    html! { div.wide { (Html::from_already_escaped(wide)) } div.narrow { (Html::from_already_escaped(narrow)) } }
+}
+
+fn drawing(chart: &Chart) -> Html {
     html! {
-        @for (class, chart) in [("wide", wide), ("narrow", narrow)] {
-            div class=(class) {
-                div.legend {
-                    @for (number, name) in &chart.legend {
-                        @let class = color(*number);
-                        button data-color=(class) aria-pressed="true" { span.swatch.(class) {} (name) }
-                    }
-                }
-                // The chart has already escaped its text.
-                (Html::from_already_escaped(chart.svg.finish(&chart.title)))
-                p.note { (chart.captions.join(" ")) }
+        div.legend {
+            @for (number, name) in &chart.legend {
+                @let class = color(*number);
+                button data-color=(class) aria-pressed="true" { span.swatch.(class) {} (name) }
             }
         }
+        // The chart has already escaped its text.
+        (Html::from_already_escaped(chart.svg.finish(&chart.title)))
+        p.note { (chart.captions.join(" ")) }
     }
 }

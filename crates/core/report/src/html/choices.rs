@@ -6,12 +6,13 @@ use rumormill_results::{Parameter, Row, Summary, metric, text::list, units};
 
 use super::{
     figures::{PARTS, parts, stacked_bar},
-    tone_class,
+    linked, tone_class,
 };
 use crate::{
     answer::{Answer, Change, Figure},
     chart::{color, colors},
     layout::{Cell, Ratios, with_warning_markers},
+    link::row_links,
 };
 
 pub(super) fn choices(answer: &Answer<'_>, axis: &Parameter) -> Html {
@@ -21,6 +22,7 @@ pub(super) fn choices(answer: &Answer<'_>, axis: &Parameter) -> Html {
     let all = summary.series(&summary.rows, axis);
     let colors = colors(all.iter().map(|rows| rows[0].variant.as_str()));
     let ratios = Ratios::new(summary).by_row;
+    let link = row_links(summary);
 
     html! {
         div.cards.choices {
@@ -35,7 +37,8 @@ pub(super) fn choices(answer: &Answer<'_>, axis: &Parameter) -> Html {
                         @for row in rows {
                             @let label = axis.label(&row.point.value(&axis.key));
                             @let cell = Cell::of(summary, row, metric::BANDWIDTH).unwrap_or_default();
-                            span { (with_warning_markers(&label, &[row.name()], &summary.warnings)) }
+                            @let label = with_warning_markers(&label, &[row.name()], &summary.warnings);
+                            span { (linked(&label, link(row).as_ref())) }
                             (bar(row, largest))
                             b.(tone_class(cell.tone)) { (cell.text) }
                             (change(summary, rows, row, ratios.get(&row.name()).copied()))

@@ -28,12 +28,12 @@ pub(super) const PARTS: [&str; 3] = ["Values", "Versions", "Transport and member
 const PART_TYPES: [&[&str]; 2] = [&["full-state", "delta"], &["digest", "announce", "pull"]];
 
 /// The distributions get large cards, and other metrics small ones. The line with the main metric comes first.
-pub(super) fn cards(report: &Report, answer: &Answer<'_>, row: &Row) -> Html {
+pub(super) fn cards(report: &Report, metrics: &[Metric], row: &Row) -> Html {
     let has_histogram = |metric: Metric| match report.histograms.first() {
         Some(all) if all.iter().next().is_some() => all.get(metric).is_some(),
         _ => true,
     };
-    let metrics = answer.metrics();
+    let metrics: Vec<_> = metrics.iter().copied().filter(|&metric| row.metrics.has(metric)).collect();
     let (mut large, mut small): (Vec<Metric>, Vec<_>) =
         metrics.iter().partition(|&&metric| MAIN_HISTOGRAMS.contains(&metric) && has_histogram(metric));
     // A card's tail stands in for its percentiles, so it takes their place in the order.
@@ -97,7 +97,7 @@ pub(super) fn scoreboard(report: &Report, answer: &Answer<'_>, metrics: &[Metric
 
     let figure = |metric, labels, size: Size| {
         let wide = column(report, metric, labels, size);
-        let narrow = column(report, metric, RowLabels::Names, Size { height: 0.0, ..size.narrow() });
+        let narrow = column(report, metric, RowLabels::Names, Size { height: 0.0, ..Size::SMALL });
         html! {
             @if let Some((wide, narrow)) = wide.zip(narrow) {
                 figure data-chart=(wide.kind) { (titled(&wide, &narrow)) }

@@ -12,7 +12,7 @@ use crate::{
 /// Renders each track's latest sample, the timeline and any other `charts`. `done` is the overall progress
 /// from 0 to 1, if it is known.
 ///
-/// The page replaces its content with the response to `GET update` until that is a final report.
+/// The page updates its content from the response to `GET update` until that is a final report.
 pub fn live_page(layout: &Layout, done: Option<f64>, charts: &[Drawing<'_>], timeline: &Timeline) -> String {
     let mut table =
         Table::with_labels("latest sample", timeline.tracks.iter().map(|track| track.label.clone()));
@@ -26,7 +26,8 @@ pub fn live_page(layout: &Layout, done: Option<f64>, charts: &[Drawing<'_>], tim
     );
     table.column(["live", "nodes"], latest().map(|at| Some(units::count(at?.nodes_up))));
 
-    let body = html! { (report::timeline(timeline)) (chart_grid(charts)) };
+    // An update matches elements by their position, so these keep their places while they are empty.
+    let body = html! { div { (report::timeline(timeline)) } div { (chart_grid(charts)) } };
     let percent = done.map(|done| format!(" {:.0}%", 100.0 * done)).unwrap_or_default();
     let progress = Some(html! { progress value=[done] {} (percent) });
     Page { lead: blocks_card(&[Block::Table(table)]), body, progress, ..Page::default() }.render(layout)

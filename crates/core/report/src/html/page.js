@@ -1,22 +1,24 @@
 'use strict';
-// Tooltips and legends. The listeners are on the document because the live page replaces its content.
+// Tooltips, legends and the pages of rows. The listeners are on the document because its content changes.
 
 const hiddenLines = new Set();
-const readingsCache = new WeakMap();
+let readings = {};
 const tooltip = document.getElementById('tooltip');
 const cursor = document.getElementById('cursor');
 let pointer;
+// The link that opened the current row.
+let rowLink;
 
 const lineKey = (element, color) => `${element.closest('figure').querySelector('h2').textContent} ${color}`;
 // A chart with enough room labels its lines directly instead of having a legend.
-const TOGGLES = '.legend button, .tag';
-const colorOf = toggle => toggle.dataset.color ?? toggle.classList[1];
+const TOGGLES = '[data-color]';
 
 function applyLegends() {
   for (const toggle of document.querySelectorAll(TOGGLES)) {
-    const isHidden = hiddenLines.has(lineKey(toggle, colorOf(toggle)));
+    const {color} = toggle.dataset;
+    const isHidden = hiddenLines.has(lineKey(toggle, color));
     toggle.setAttribute('aria-pressed', !isHidden);
-    for (const mark of toggle.closest('figure').querySelectorAll(`svg .${colorOf(toggle)}:not(.tag)`)) {
+    for (const mark of toggle.closest('figure').querySelectorAll(`svg .${color}:not(.tag)`)) {
       mark.classList.toggle('off', isHidden);
     }
   }
@@ -24,13 +26,14 @@ function applyLegends() {
 
 // Returns the tooltip's columns at `x`, in the chart's coordinates.
 function columnsAt(svg, x) {
-  if (!readingsCache.has(svg)) readingsCache.set(svg, JSON.parse(svg.querySelector('metadata').textContent));
-  const {names, tracks} = readingsCache.get(svg);
+  const json = svg.querySelector('metadata').textContent;
+  if (readings.json !== json) readings = {json, ...JSON.parse(json)};
+  const {names, tracks} = readings;
 
   const columns = [];
   for (const {label, color, rows} of tracks) {
     const row = rows.find(([left, right]) => left <= x && x <= right);
-    if (!row || hiddenLines.has(lineKey(svg, color))) continue;
+    if (!row || (tracks.length > 1 && hiddenLines.has(lineKey(svg, color)))) continue;
     if (columns.length === 0) columns.push({color: 'text', cells: [row[2], ...names]});
     columns.push({color, cells: [label, ...row.slice(3)]});
   }
@@ -68,10 +71,49 @@ for (const type of ['pointermove', 'pointerdown']) {
 }
 document.addEventListener('scroll', updateTooltip);
 
-document.addEventListener('click', event => {
-  const toggle = event.target.closest(TOGGLES);
-  if (!toggle) return;
-  const key = lineKey(toggle, colorOf(toggle));
+function toggleLine(toggle) {
+  const key = lineKey(toggle, toggle.dataset.color);
   if (!hiddenLines.delete(key)) hiddenLines.add(key);
   applyLegends();
+}
+
+document.addEventListener('click', event => {
+  rowLink = event.target.closest('a[href^="#row"]') ?? rowLink;
+  const toggle = event.target.closest(TOGGLES);
+  if (toggle) toggleLine(toggle);
 });
+
+// Unlike a button, a label in a chart doesn't turn keys into clicks.
+document.addEventListener('keydown', event => {
+  if (!event.target.matches(`svg ${TOGGLES}`) || !['Enter', ' '].includes(event.key)) return;
+  event.preventDefault();
+  toggleLine(event.target);
+});
+
+async function unpack(parent) {
+  const part = parent.querySelector(':scope > [data-packed]');
+  if (!part) return;
+  const bytes = Uint8Array.from(atob(part.dataset.packed), letter => letter.charCodeAt(0));
+  delete part.dataset.packed;
+  part.innerHTML = await new Response(new Blob([bytes]).stream().pipeThrough(new DecompressionStream('deflate'))).text();
+  applyLegends();
+}
+
+document.addEventListener('toggle', event => unpack(event.target), true);
+
+// CSS shows the row that the address names, so the browser's back button works too.
+function followAddress() {
+  const row = document.getElementById(location.hash.slice(1));
+  if (row?.matches('.row')) {
+    unpack(row);
+    row.querySelector('h1').focus();
+    scrollTo(0, 0);
+  } else {
+    rowLink?.focus();
+    rowLink?.scrollIntoView({block: 'center'});
+  }
+  updateTooltip();
+}
+
+addEventListener('hashchange', followAddress);
+followAddress();

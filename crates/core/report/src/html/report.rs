@@ -10,6 +10,7 @@ use super::{
     choices::choices,
     figures::{bytes_card, cards, scoreboard},
     folded,
+    row_page::row_pages,
 };
 use crate::{
     answer::{Answer, View},
@@ -19,9 +20,11 @@ use crate::{
         trade_off::trade_off,
     },
     distribution::MAIN_HISTOGRAMS,
-    export,
     layout::{Block, Detail, Layout, all_metrics, differences, load::all_steps, rows, stages},
 };
+
+/// The pages of the rows stop growing when the whole report has about this size.
+const MAX_BYTES: usize = 2_900_000;
 
 /// The complete report. Scripts can read `summary.json` from its element `#summary`.
 pub fn report(report: &Report, layout: &Layout) -> String {
@@ -43,7 +46,7 @@ pub fn report(report: &Report, layout: &Layout) -> String {
                 blocks_card(&Vec::from_iter(differences::table(summary, Detail::Summary).map(Block::Table)));
             let table = blocks_card(&[Block::Table(rows::full_table(answer))]);
             let folds = html! { (folded("Table", table)) (histograms(report, answer)) };
-            Page { lead: choices(answer, &axis), body, folds, progress: None }
+            Page { lead: choices(answer, &axis), body, folds, ..Page::default() }
         }
         View::Figures => run_page(report, answer),
     };
@@ -52,13 +55,16 @@ pub fn report(report: &Report, layout: &Layout) -> String {
         (page.folds)
         (folded("All metrics", html! {
             p.note { "Bytes count once, at their sender. A > marks a lower bound, and a ! an invalid value." }
-            (blocks_card(&all_metrics::blocks(report, usize::MAX)))
+            div.metrics { (blocks_card(&all_metrics::blocks(report, usize::MAX))) }
         }))
         (folded("Scenario and machine", html! {
             section.card { p { (all_metrics::machine(&summary.invocation.machine)) } (scenarios(report)) }
         }))
-        script type="application/json" id="summary" { (embedded_json(&export::json(summary))) }
+        script type="application/json" id="summary" { (embedded_json(summary)) }
     };
+    if summary.has_row_pages() {
+        page.rows = row_pages(report, answer, MAX_BYTES.saturating_sub(page.render(layout).len()));
+    }
     page.render(layout)
 }
 
@@ -66,7 +72,7 @@ pub fn report(report: &Report, layout: &Layout) -> String {
 fn run_page(report: &Report, answer: &Answer<'_>) -> Page {
     let summary = &report.summary;
     let lead = match &summary.rows[..] {
-        [row] => cards(report, answer, row),
+        [row] => cards(report, &answer.metrics(), row),
         _ => scoreboard(report, answer, &answer.metrics()),
     };
 
@@ -75,17 +81,17 @@ fn run_page(report: &Report, answer: &Answer<'_>) -> Page {
     let bytes = bytes_card(report);
     let size = Size { width: card_width(1 + usize::from(bytes.is_some())), height: 170.0 };
     let body = html! {
-        @if summary.changes_over_time() { (timeline) }
+        @if answer.needs_timeline() { (timeline) }
         (blocks_card(&Vec::from_iter(tables.map(Block::Table))))
         div.cards { (bytes.unwrap_or_default()) (chart_card(&cumulative::spread(report), size)) }
     };
 
     let percentiles = MAIN_HISTOGRAMS.map(|metric| cumulative::percentiles(report, metric));
     let folds = html! {
-        @if !summary.changes_over_time() { (folded("Timeline", timeline)) }
+        @if !answer.needs_timeline() { (folded("Timeline", timeline)) }
         (folded("Percentiles", chart_grid(&percentiles)))
     };
-    Page { lead, body, folds, progress: None }
+    Page { lead, body, folds, ..Page::default() }
 }
 
 fn curves_page(report: &Report, answer: &Answer<'_>, axis: &Parameter, layout: &Layout) -> Page {
@@ -95,7 +101,7 @@ fn curves_page(report: &Report, answer: &Answer<'_>, axis: &Parameter, layout: &
         lead: curve_grid(&report.summary, axis, &metrics),
         body: blocks_card(&layout.blocks),
         folds: sweep_folds(report, answer, &metrics),
-        progress: None,
+        ..Page::default()
     }
 }
 
@@ -138,7 +144,7 @@ fn load_page(summary: &Summary, layout: &Layout) -> Page {
         load::sustained_chart(summary).into_iter().chain(load::step_charts(summary)).collect();
     let steps: Vec<_> = all_steps(summary).filter(|_| summary.load_tests().len() > 1).collect();
     let folds = folded("Steps", blocks_card(&steps));
-    Page { lead: chart_grid(&charts), body: blocks_card(&layout.blocks), folds, progress: None }
+    Page { lead: chart_grid(&charts), body: blocks_card(&layout.blocks), folds, ..Page::default() }
 }
 
 pub(super) fn timeline(timeline: &Timeline) -> Html {
@@ -164,8 +170,7 @@ fn scenarios(report: &Report) -> Html {
 }
 
 /// Escapes the characters that could end a script element.
-fn embedded_json(json: &str) -> Html {
-    Html::from_already_escaped(
-        json.trim_end().replace('<', "\\u003c").replace('>', "\\u003e").replace('&', "\\u0026"),
-    )
+fn embedded_json(summary: &Summary) -> Html {
+    let json = serde_json::to_string(summary).expect("all keys are strings");
+    Html::from_already_escaped(json.replace('<', "\\u003c").replace('>', "\\u003e").replace('&', "\\u0026"))
 }

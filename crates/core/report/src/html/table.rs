@@ -2,7 +2,7 @@
 
 use maud::{Html, html};
 
-use super::tone_class;
+use super::{linked, tone_class};
 use crate::layout::{Interval, Table, TableRow};
 
 /// A table that scrolls sideways if it is too wide. A column with intervals is followed by their plot.
@@ -31,15 +31,19 @@ pub(super) fn render(table: &Table) -> Html {
 }
 
 fn cells(row: &TableRow, is_plotted: &[bool]) -> Html {
+    // In a sweep of one variant, the label has at most the numbers of warnings, and the first value names the row.
+    let has_name = !row.label.trim_start().is_empty() && !row.label.trim_start().starts_with('[');
+    let (label_link, cell_link) =
+        if has_name { (row.link.as_ref(), None) } else { (None, row.link.as_ref()) };
     html! {
         th scope="row" {
             @if let Some(tone) = row.tone { span.(tone_class(row.tone)) { (tone.symbol()) } "\u{a0}" }
-            (row.label)
+            (linked(&row.label, label_link))
         }
-        @for (cell, &has_plot) in row.cells.iter().zip(is_plotted) {
+        @for (index, (cell, &has_plot)) in row.cells.iter().zip(is_plotted).enumerate() {
             @let class = tone_class(cell.tone);
             td class=[cell.tone.and(Some(class))] title=[&cell.tooltip] {
-                (cell.text)
+                (linked(&cell.text, if index == 0 { cell_link } else { None }))
                 @if !cell.spread.is_empty() { " " small { (cell.spread) } }
             }
             @if has_plot {
@@ -62,7 +66,14 @@ fn plot(Interval { estimate, ends, tolerance, reach }: Interval) -> Html {
             rect.phase.key x=(x(-tolerance)) width=(tolerated) height="100%" {}
             line.thin.key x1="50%" x2="50%" y2="100%" {}
             line.solid x1=(x(ends[0])) x2=(x(ends[1])) y1="50%" y2="50%" {}
-            circle.spot cx=(x(estimate)) cy="50%" r="4" {}
+            @if estimate.abs() <= reach { circle.spot cx=(x(estimate)) cy="50%" r="4" {} }
+            // An arrow beyond the end of the axis says that the change, or its interval, is off the scale.
+            @for (end, side) in [(ends[0], -1.0), (ends[1], 1.0)] {
+                @if end * side > reach {
+                    @let class = if estimate * side > reach { "spot beyond" } else { "hollow beyond" };
+                    svg x=(x(end)) y="50%" { path class=(class) d=(format!("M{},0H0M{0},0L{1},-4V4Z", 17.0 * side, 9.0 * side)) {} }
+                }
+            }
         }
     }
 }

@@ -7,6 +7,7 @@ use rumormill_results::{
 };
 
 use super::{Notice, Tone};
+use crate::{evidence, format::row_name};
 
 /// The errors of all rows, followed by the checks that every row passed and those that weren't possible.
 pub(super) fn checks(summary: &Summary) -> Vec<Notice> {
@@ -45,6 +46,8 @@ pub(super) fn checks(summary: &Summary) -> Vec<Notice> {
 
     let mut lines = vec![
         Notice::new(Tone::Bad, failed),
+        Notice::new(Tone::Bad, evidence::undelivered_write(summary, &rows).unwrap_or_default()),
+        Notice::new(Tone::Bad, evidence::false_positives(summary, &rows).unwrap_or_default()),
         Notice::new(Tone::Warning, lost_writes(&rows)),
         Notice::new(Tone::Good, passed.join(", ")),
     ];
@@ -58,6 +61,25 @@ pub(super) fn checks(summary: &Summary) -> Vec<Notice> {
     }
     lines.retain(|line| !line.text.is_empty());
     lines
+}
+
+/// For each threshold, who is behind its worst failure, if that is a single node.
+pub(super) fn sources(summary: &Summary) -> Vec<Option<String>> {
+    let source = |result: &ThresholdResult| {
+        let failed = result.checks.iter().filter(|check| check.has_failed());
+        let worst = failed
+            .rev()
+            .max_by(|left, right| left.value.unwrap_or(0.0).total_cmp(&right.value.unwrap_or(0.0)))?;
+        let rows = summary.reported_rows();
+        let (_, row) = rows.into_iter().find(|(point, row)| point.row_name(&row.variant) == worst.row)?;
+
+        let source = evidence::source(summary, row, result.parsed()?.metric())?;
+        Some(match result.checks.len() {
+            1 => format!(", from {source}"),
+            _ => format!(", at worst from {source} ({})", row_name(summary, row, &summary.parameters())),
+        })
+    };
+    summary.thresholds.iter().map(source).collect()
 }
 
 /// Any asynchronous protocol can lose these, so they aren't among the errors.

@@ -8,7 +8,7 @@ use rumormill_results::{
 };
 
 use super::{Block, Cell, Detail, Fact, Priority, Table, Tone};
-use crate::format::range;
+use crate::{format::range, link::row_links};
 
 const STATE_HEADING: [&str; 2] = ["cluster", "state"];
 
@@ -71,7 +71,9 @@ fn table(summary: &Summary) -> Table {
             passing.clone().map(|row| Cell::of(summary, row?, metric)),
         );
     }
+    let link = row_links(summary);
     for (line, test) in table.rows.iter_mut().zip(tests) {
+        line.link = summary.reported_step(test).and_then(&link);
         line.tone = Some(Tone::from_passed(test.status == Status::Pass));
     }
     table
@@ -107,7 +109,9 @@ fn steps(summary: &Summary, test: usize) -> Vec<Block> {
     }
 
     let mut reasons = Vec::new();
-    for (line, step) in table.rows.iter_mut().zip(steps) {
+    let link = row_links(summary);
+    for ((line, step), row) in table.rows.iter_mut().zip(steps).zip(rows) {
+        line.link = link(row);
         let rate = writes_per_second(step.rate);
         line.tone = Some(Tone::from_passed(step.has_passed()));
         line.is_best =

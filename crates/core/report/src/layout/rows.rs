@@ -4,7 +4,7 @@ use itertools::Itertools;
 use rumormill_results::{Conditions, Metric, Point, Row, Status, Summary, metric};
 
 use super::{Cell, Priority, Ratios, Table, Tone, with_warning_markers};
-use crate::{Answer, MAIN_HISTOGRAMS, format::ratio};
+use crate::{Answer, MAIN_HISTOGRAMS, format::ratio, link::row_links};
 
 impl Table {
     /// Starts a table of variants at sweep points, with the columns that tell them apart.
@@ -83,7 +83,9 @@ pub(crate) fn table(answer: &Answer<'_>, rows: &[&Row], metrics: &[Metric]) -> T
         rows.iter().map(|row| (!row.status.is_valid()).then(|| row.status.to_string())),
     );
 
+    let link = row_links(summary);
     for (line, row) in table.rows.iter_mut().zip(rows) {
+        line.link = link(row);
         line.tone = (row.status != Status::Ok).then(|| Tone::from_passed(row.status == Status::Pass));
         line.is_best = summary.is_cheapest(row);
     }

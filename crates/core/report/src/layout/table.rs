@@ -2,6 +2,8 @@
 
 use rumormill_results::{Metric, Row, Summary, Unit, Value, format::NO_VALUE, printable};
 
+use crate::link::RowLink;
+
 /// Rows of a label and one cell per column. Control characters are escaped on entry, because names come from
 /// files.
 #[derive(Clone, Debug, Default)]
@@ -37,6 +39,7 @@ pub(crate) struct TableRow {
     pub(crate) tone: Option<Tone>,
     /// Whether this row is the answer.
     pub(crate) is_best: bool,
+    pub(crate) link: Option<RowLink>,
 }
 
 /// A formatted value.
@@ -46,6 +49,8 @@ pub struct Cell {
     pub text: String,
     /// Its uncertainty, such as `±2%`, which may be dropped to save space.
     pub spread: String,
+    /// What a terminal prints on the next line.
+    pub below: String,
     /// A detail that only HTML shows.
     pub tooltip: Option<String>,
     /// Its color.
@@ -171,7 +176,7 @@ impl Table {
     pub fn row(&mut self, label: &str, tone: Option<Tone>, cells: impl IntoIterator<Item = impl Into<Cell>>) {
         let cells: Vec<_> = cells.into_iter().map(Into::into).collect();
         assert_eq!(cells.len(), self.columns.len(), "a row has a cell for each column");
-        self.rows.push(TableRow { label: printable(label), cells, tone, is_best: false });
+        self.rows.push(TableRow { label: printable(label), cells, tone, ..TableRow::default() });
     }
 
     /// Whether the table has no rows.

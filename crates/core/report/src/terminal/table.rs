@@ -17,7 +17,8 @@ pub fn table(table: &Table, line_width: usize) -> String {
     render(table.clone(), line_width, Palette { has_color: false })
 }
 
-/// To make the table fit, this drops constant columns, then the spreads, and then other columns by priority.
+/// To make the table fit, this drops constant columns, then the spreads, and then other columns by priority. The
+/// spreads that are confidence intervals move to lines of their own instead.
 pub(super) fn render(mut table: Table, line_width: usize, palette: Palette) -> String {
     let needed = |table: &Table| draw(table, MIN_WRAPPED_LABEL, 0, palette).width;
     let mut constant = Vec::new();
@@ -36,8 +37,10 @@ pub(super) fn render(mut table: Table, line_width: usize, palette: Palette) -> S
             constant.insert(0, format!("{} is {value}", remove_column(&mut table, column)));
         } else if table.rows.iter().flat_map(|row| &row.cells).any(|cell| !cell.spread.is_empty()) {
             for cell in table.rows.iter_mut().flat_map(|row| &mut row.cells) {
-                cell.spread.clear();
-                hidden.extend((cell.interval.is_some() && hidden.is_empty()).then(|| "intervals".to_owned()));
+                let spread = std::mem::take(&mut cell.spread);
+                if cell.interval.is_some() {
+                    cell.below = spread;
+                }
             }
         } else if let Some(column) = optional.min_by_key(priority) {
             hidden.insert(0, remove_column(&mut table, column));
@@ -102,11 +105,13 @@ fn draw(table: &Table, label_room: usize, bar_width: usize, palette: Palette) ->
         let first = label.lines().next().unwrap_or_default();
         lines.push(format!("{}{}", palette.tone(row.tone).apply_to(symbol), pad(first, label_width)));
     }
+    let mut column_ends = Vec::new();
     for column in 0..table.columns.len() {
         let gap = if column > 0 || label_width > 0 { GAP } else { "" };
         for (line, part) in lines.iter_mut().zip(draw_column(table, &rows, column, bar_width, palette)) {
             *line += &format!("{gap}{part}");
         }
+        column_ends.push(console::measure_text_width(&lines[0]));
     }
     let width =
         console::measure_text_width(&lines[0]) + if rows.iter().any(|row| row.is_best) { 2 } else { 0 };
@@ -120,6 +125,11 @@ fn draw(table: &Table, label_room: usize, bar_width: usize, palette: Palette) ->
         } else if let Some((line, label)) = bodies.next() {
             text += &format!("{}{}\n", line.trim_end(), if row.is_best { " ←" } else { "" });
             text.extend(label.lines().skip(1).map(|rest| format!("{indent}{GAP}{rest}\n")));
+            for (cell, &end) in row.cells.iter().zip(&column_ends).filter(|(cell, _)| !cell.below.is_empty())
+            {
+                let aligned = console::pad_str(&cell.below, end, console::Alignment::Right, None);
+                text += &paint(&aligned, &palette.plain().dim());
+            }
         }
     }
     Drawn { text, width }

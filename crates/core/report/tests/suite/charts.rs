@@ -56,8 +56,8 @@ fn charts_use_the_key_with_the_most_numbers_and_logarithmic_axes_for_large_range
     let words = ["push", "pull"].map(|way| run("delta", 5.0).at(&format!("spread={way}")));
     let page = html(&words);
     assert_eq!(page.matches(r#"class="bar whole""#).count(), 2, "keys with names get bars");
-    assert!(page.contains("<span>push</span>"), "{page}");
-    assert!(page.contains("<span>pull</span>"), "{page}");
+    assert!(page.contains(">push</a></span>"), "{page}");
+    assert!(page.contains(">pull</a></span>"), "{page}");
 }
 
 #[test]

@@ -13,7 +13,7 @@ use rumormill_report::{
     summary_files,
 };
 use rumormill_results::{
-    CensoredHistogram, FaultReport, MAX_SAMPLES, NodeTraffic, Recording, Report, Run, SampledRate,
+    CensoredHistogram, FaultReport, MAX_SAMPLES, NodeTraffic, Peak, Recording, Report, Run, SampledRate,
     SeriesInterval, Summary, metric,
 };
 use rumormill_scenario::FaultKind;
@@ -42,6 +42,8 @@ fn add_samples(variant: &mut Run, samples: usize) {
 
     variant.recording.series = (0..samples)
         .map(|second| SeriesInterval {
+            peak: Some(Peak { node: 2, bytes_per_second: 900.0, at_seconds: second as f64 - 10.0 }),
+            outstanding: Some(7),
             seconds: 1.0,
             delivered_per_second: 10.0.into(),
             offered_per_second: Some(SampledRate { mean: 11.0, min: 2.0, max: 30.5 }),

@@ -90,7 +90,7 @@ impl Metric {
         match self.names.card {
             Some(heading) if self.statistic.is_none() => heading.map(str::to_owned),
             Some([title, meaning]) => [title.to_owned(), format!("{meaning}, {}", self.statistic_noun())],
-            None => [self.description.to_owned(), self.name()],
+            None => [self.description.to_owned(), self.statistic_noun().to_owned()],
         }
     }
 

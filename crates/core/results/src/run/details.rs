@@ -7,8 +7,8 @@ use rumormill_scenario::FaultKind;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Anomaly, FleetResult, Metrics, OutageOutcome, OutcomeCounts, QueueDepths, TransportCounts, WriteOutcome,
-    text::list,
+    Anomaly, Evidence, FleetResult, Metrics, OutageOutcome, OutcomeCounts, QueueDepths, TransportCounts,
+    WriteOutcome, text::list,
 };
 
 /// The breakdowns and counters that explain a run's metrics. They cover the measured phase unless stated
@@ -29,6 +29,9 @@ pub struct Details {
     pub zones: BTreeMap<String, ZoneResult>,
     /// Anomalies, worst first. Beyond the first ten, only one of each remaining kind is listed.
     pub anomalies: Vec<Anomaly>,
+    /// The nodes and moments behind the peaks and errors.
+    #[serde(skip_serializing_if = "Evidence::is_empty")]
+    pub evidence: Evidence,
     /// The agents, if the nodes ran in several processes.
     pub fleet: Option<FleetResult>,
     /// The load of the machine.

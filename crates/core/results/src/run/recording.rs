@@ -1,6 +1,6 @@
 //! Detailed run data that is saved alongside `result.json`.
 
-use crate::{Histogram, Histograms, SeriesInterval};
+use crate::{Histogram, Histograms, Peak, Phase, SeriesInterval};
 
 /// The bulk data of a run. Only the histograms and the time series are read back from its files.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -11,12 +11,63 @@ pub struct Recording {
     pub stage_histograms: Vec<Histogram>,
     /// The time series.
     pub series: Vec<SeriesInterval>,
+    /// The busiest node in each second of the measured phase, or in each few seconds of a very long one.
+    pub peaks: Vec<Peak>,
+    /// `None` if the nodes don't report writes.
+    pub outstanding: Option<OutstandingDeliveries>,
     /// Convergence in each of 50 equal windows of the measured phase, omitting those without writes.
     pub windows: Vec<ConvergenceWindow>,
     /// Membership status changes from the measured phase onward.
     pub status_changes: StatusChanges,
     /// Traffic, indexed by node ID.
     pub nodes: Vec<NodeTraffic>,
+}
+
+impl Recording {
+    /// Sets the time series, and adds what only the recorder knows. Its samples are the ones behind the metrics,
+    /// whereas progress is sampled on a schedule of its own.
+    pub fn set_series(&mut self, mut series: Vec<SeriesInterval>) {
+        let mut peaks = self.peaks.as_slice();
+        let mut measured =
+            series.iter_mut().filter(|interval| interval.phase == Phase::Measure.name()).peekable();
+        while let Some(interval) = measured.next() {
+            // A second belongs to the interval that contains its middle.
+            let end_seconds =
+                if measured.peek().is_some() { interval.time_seconds + 0.5 } else { f64::INFINITY };
+            let count = peaks.partition_point(|peak| peak.at_seconds < end_seconds);
+            interval.peak = Peak::highest(peaks.iter().take(count.max(1)).copied());
+            peaks = &peaks[count..];
+        }
+
+        if let Some(outstanding) = &self.outstanding {
+            for interval in &mut series {
+                let seconds_back = 0..interval.seconds.round().max(1.0) as u32;
+                interval.outstanding =
+                    seconds_back.map(|back| outstanding.at(interval.time_seconds - f64::from(back))).max();
+            }
+            // A run can end just after its last sample.
+            if let Some(last) = series.last_mut() {
+                last.outstanding = Some(outstanding.at(f64::INFINITY));
+            }
+        }
+        self.series = series;
+    }
+}
+
+/// How many deliveries of measured writes were due over time. Those of undelivered and lost writes stay due.
+#[derive(Clone, Debug, PartialEq)]
+pub struct OutstandingDeliveries {
+    /// The time between two counts.
+    pub step_seconds: f64,
+    /// The first is from the start of the measured phase, and the last from the end of the run.
+    pub counts: Vec<u64>,
+}
+
+impl OutstandingDeliveries {
+    fn at(&self, seconds: f64) -> u64 {
+        let index = (seconds / self.step_seconds).round() as usize;
+        self.counts.get(index).or(self.counts.last()).copied().unwrap_or(0)
+    }
 }
 
 /// The writes in one window of the measured phase.

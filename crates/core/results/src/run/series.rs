@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use crate::Peak;
+
 /// A series is downsampled when it exceeds this many intervals.
 pub const MAX_SAMPLES: usize = 1_024;
 
@@ -19,10 +21,15 @@ pub struct TimeSeries {
 }
 
 impl TimeSeries {
-    /// Appends the interval that follows the last one. Its `run_seconds` and `time_seconds` are ignored.
+    /// Appends the interval that follows the last one. Its times are ignored, apart from its duration.
     pub fn push(&mut self, interval: SeriesInterval) {
         let run_seconds = self.seconds() + interval.seconds;
-        append(&mut self.intervals, SeriesInterval { run_seconds, ..interval }, self.resolution_seconds);
+        let peak = interval.peak.map(|peak| Peak { at_seconds: run_seconds, ..peak });
+        append(
+            &mut self.intervals,
+            SeriesInterval { run_seconds, peak, ..interval },
+            self.resolution_seconds,
+        );
 
         if self.intervals.len() > MAX_SAMPLES {
             self.resolution_seconds = run_seconds / (MAX_SAMPLES / 2) as f64;
@@ -40,6 +47,9 @@ impl TimeSeries {
         let mut intervals = self.intervals.clone();
         for interval in &mut intervals {
             interval.time_seconds = interval.run_seconds - self.origin_seconds;
+            if let Some(peak) = &mut interval.peak {
+                peak.at_seconds -= self.origin_seconds;
+            }
         }
         intervals
     }
@@ -64,7 +74,7 @@ fn append(intervals: &mut Vec<SeriesInterval>, mut next: SeriesInterval, resolut
     intervals.push(next);
 }
 
-/// One line of `series.csv`. In a merged interval, latencies, node counts and resource usage have their worst
+/// One line of `series.csv`. In a merged interval, peaks, latencies, counts and resource usage have their worst
 /// value.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct SeriesInterval {
@@ -84,6 +94,10 @@ pub struct SeriesInterval {
     pub bytes_per_second_by_category: BTreeMap<String, f64>,
     /// The mean bandwidth of a live node.
     pub wire_bytes_per_node_per_second: SampledRate,
+    /// The node that sent the most in one sample.
+    pub peak: Option<Peak>,
+    /// The deliveries of measured writes that are still due at the end. Only a finished run has them.
+    pub outstanding: Option<u64>,
     /// Nodes that are up.
     pub nodes_up: u64,
     /// Nodes that some live node suspects, or wrongly considers dead.
@@ -126,6 +140,8 @@ impl SeriesInterval {
         }
         self.delivered_per_second.absorb(earlier.delivered_per_second, weight);
 
+        self.peak = Peak::highest(earlier.peak.into_iter().chain(self.peak));
+        self.outstanding = self.outstanding.max(earlier.outstanding);
         self.nodes_up = self.nodes_up.min(earlier.nodes_up);
         self.suspected_nodes = self.suspected_nodes.max(earlier.suspected_nodes);
         self.lag_p99_us = self.lag_p99_us.max(earlier.lag_p99_us);

@@ -1,7 +1,7 @@
 //! How the runs of a row combine into one value per metric.
 
 use crate::{
-    Histogram, Histograms, Metric, MetricGroup, Metrics, Run, Value,
+    Histogram, Histograms, Metric, MetricGroup, Metrics, Run, Statistic, Value,
     metric::{AcrossSeeds, mean},
 };
 
@@ -83,7 +83,11 @@ fn combine(metric: Metric, runs: &[&Metrics], histogram: Option<&Histogram>, are
     let combined = match (metric.across_seeds, metric.tail_quantile(), histogram) {
         (AcrossSeeds::Sum, ..) => Value::exact(numbers.iter().sum()),
         (_, Some(quantile), Some(histogram)) => {
-            Value::exact(histogram.quantile(quantile) as f64 / metric.histogram_scale())
+            // A histogram rounds up, but the runs may know their exact maximum.
+            let highest =
+                runs.iter().filter_map(|run| run.number(metric.at(Statistic::Max))).reduce(f64::max);
+            let merged = histogram.quantile(quantile) as f64 / metric.histogram_scale();
+            Value::exact(merged.min(highest.unwrap_or(merged)))
         }
         (AcrossSeeds::Max, ..) | (_, Some(_), None) => {
             Value::exact(numbers.iter().copied().fold(0.0, f64::max))

@@ -138,6 +138,7 @@ impl SummaryBuilder {
         let entry = &mut self.outline.runs[index];
         entry.verdict = Some(run.verdict.status);
         entry.event_hash.clone_from(&run.event_hash);
+        entry.evidence.clone_from(&run.details.evidence);
         let is_first = entry.repetition == 1;
 
         let row = &mut self.outline.rows[data.row];
@@ -204,7 +205,7 @@ impl SummaryBuilder {
                 Vec::new()
             },
             first_runs: self.rows.iter().filter_map(|row| row.first_run.clone()).collect(),
-            scenario_toml: None,
+            ..Report::default()
         }
     }
 

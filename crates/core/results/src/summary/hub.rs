@@ -1,6 +1,6 @@
 //! Whether a row's mean bandwidth hides a node that sends far more.
 
-use crate::{Conditions, Metrics, Row, Statistic, Summary, metric, significance::SIGNIFICANCE};
+use crate::{Conditions, Metrics, Row, Summary, metric, significance::SIGNIFICANCE};
 
 /// A hub sends at least this multiple of the mean. The inner nodes of a spanning tree send about three times as much.
 const MIN_HUB_FACTOR: f64 = 4.0;
@@ -26,7 +26,7 @@ fn has_hub(metrics: &Metrics, cluster: &Conditions) -> Option<bool> {
     let number = |metric| Some(metrics.valid(metric)?.number);
     let mean = number(metric::BANDWIDTH)?;
     let busiest = number(metric::BANDWIDTH_NODE_MAX)?;
-    let peak = number(metric::BANDWIDTH.at(Statistic::Max))?.max(busiest);
+    let peak = number(metric::BANDWIDTH_MAX)?.max(busiest);
 
     // One burst can't be told from luck, but a mean doesn't describe a node that sends most of the bytes either way.
     let sends_most =

@@ -1,7 +1,6 @@
 //! Saved results open without losing anything, and stay usable as baselines.
 
 use std::{
-    collections::BTreeMap,
     fs,
     path::{Path, PathBuf},
 };
@@ -14,7 +13,7 @@ use tempfile::TempDir;
 use super::{children, releases};
 use crate::{
     common::Json,
-    support::{normalized_stdout, raw_command, read_json},
+    support::{normalized_stdout, raw_command, read_csv, read_json},
 };
 
 /// A result directory or a baseline.
@@ -104,9 +103,7 @@ fn reading_drops_no_field() {
 
 /// The cells of a CSV file, by line and column.
 fn cells(file: &Path) -> Value {
-    let mut table = csv::Reader::from_path(file).expect("it is saved");
-    let lines: Result<Vec<BTreeMap<String, String>>, _> = table.deserialize().collect();
-    serde_json::to_value(lines.expect("CSV")).expect("plain data")
+    serde_json::to_value(read_csv(file)).expect("plain data")
 }
 
 #[test]

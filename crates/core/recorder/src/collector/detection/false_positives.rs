@@ -1,12 +1,13 @@
 //! Counts the live members that were declared dead.
 
 use std::{
+    cmp::Reverse,
     collections::{BTreeMap, BTreeSet},
     time::Duration,
 };
 
 use rumormill_protocol::{NodeId, Time};
-use rumormill_results::{Run, metric};
+use rumormill_results::{DeclaredDead, Evidence, Run, metric};
 
 use crate::truth::Pair;
 
@@ -30,6 +31,7 @@ struct Member {
     longest: Duration,
     /// The largest number of observers at the same time.
     observers_max: usize,
+    declarations: u64,
 }
 
 impl FalsePositives {
@@ -41,6 +43,7 @@ impl FalsePositives {
             since: at,
             longest: Duration::ZERO,
             observers_max: 0,
+            declarations: 0,
         };
         let record = self.declared.entry(member).or_insert_with(new);
 
@@ -48,7 +51,7 @@ impl FalsePositives {
         if record.observers.is_empty() {
             record.since = at;
         }
-        record.observers.insert(observer);
+        record.declarations += u64::from(record.observers.insert(observer));
         record.observers_max = record.observers_max.max(record.observers.len());
     }
 
@@ -75,6 +78,14 @@ impl FalsePositives {
         let with_several = observers.values().filter(|count| **count > 1).count();
         run.metrics.set(metric::FALSE_POSITIVES, observers.len() as u64);
         run.metrics.set(metric::FALSE_POSITIVES_MULTI_OBSERVER, with_several as u64);
+
+        let worst = &mut run.details.evidence.false_positives;
+        for (member, &count) in &observers {
+            let declarations = self.declared.get(member).map_or(0, |record| record.declarations);
+            worst.push(DeclaredDead { node: member.0, times: declarations.max(count as u64) });
+        }
+        worst.sort_by_key(|member| Reverse(member.times));
+        worst.truncate(Evidence::MAX_DECLARED_DEAD);
 
         let durations = self.declared.values().map(|member| {
             let until_end = if member.observers.is_empty() { Duration::ZERO } else { end - member.since };

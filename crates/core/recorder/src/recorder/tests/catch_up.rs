@@ -20,8 +20,8 @@ fn send(recorder: &mut Recorder, packets: &[(u64, u32, u32, u64)]) {
     let log = Arc::new(PacketLog::new(recorder.truth.generations.nodes()));
     log.watch(&recorder.nodes_catching_up());
     for &(at, from, to, bytes) in packets {
-        let uplink = Uplink::new(NetworkConfig::default(), NodeId(from), 0).with_log(log.clone());
-        uplink.log(ms(at), Some(NodeId(to)), 0, bytes);
+        let mut uplink = Uplink::new(NetworkConfig::default(), NodeId(from), 0).with_log(log.clone());
+        uplink.charge(ms(at), NodeId(to), 0, bytes);
     }
     recorder.end_event_batch(END, Some(&log));
 }

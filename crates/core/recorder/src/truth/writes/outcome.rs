@@ -70,7 +70,7 @@ impl WriteCoverage<'_> {
     }
 
     /// When the last node that held the write went down, or [`Receiver::NEVER`].
-    fn held_until(&self) -> Time {
+    pub(crate) fn held_until(&self) -> Time {
         self.holders
             .ones()
             .map(|index| self.receivers.all()[index].up.end)

@@ -3,7 +3,7 @@
 use std::cell::OnceCell;
 
 use fixedbitset::FixedBitSet;
-use rumormill_protocol::{Dot, NodeId, Time};
+use rumormill_protocol::{Dot, Key, NodeId, Time};
 
 use super::{DeliveryModel, MAX_WAIT, MIN_WAIT, OpenWrite, Writes};
 use crate::truth::{Receiver, Receivers};
@@ -53,6 +53,11 @@ impl WriteCoverage<'_> {
     /// The write's sequence number.
     pub(crate) const fn number(&self) -> u64 {
         self.write.request_number
+    }
+
+    /// When it was due, and its key.
+    pub(crate) fn request(&self) -> (Time, Option<&Key>) {
+        (self.write.due_at, self.write.key.as_ref())
     }
 
     /// The size of its value, which is 0 for a delete.

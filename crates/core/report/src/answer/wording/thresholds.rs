@@ -8,7 +8,7 @@ use rumormill_results::{
 };
 
 use super::phrases::{MAX_NAMED_ROWS, axis_values, subject};
-use crate::answer::Finding;
+use crate::{answer::Finding, evidence};
 
 /// What became of the thresholds, apart from what the finding says.
 pub(super) fn outcome(summary: &Summary, finding: &Finding<'_>) -> Option<String> {
@@ -31,15 +31,19 @@ pub(super) fn outcome(summary: &Summary, finding: &Finding<'_>) -> Option<String
 }
 
 pub(super) fn failure(summary: &Summary, result: &ThresholdResult, check: &Check) -> String {
+    let row = summary.rows.iter().find(|row| row.name() == check.row);
     let claim = match result.parsed().filter(|threshold| !threshold.is_change()) {
-        Some(threshold) => violation(threshold, check),
+        Some(threshold) => {
+            let source = row.and_then(|row| evidence::source(summary, row, threshold.metric()));
+            violation(threshold, check)
+                + &source.map(|source| format!(". It comes from {source}")).unwrap_or_default()
+        }
         None => format!("the check '{}' failed: {}", result.threshold, result.show(check)),
     };
     if summary.reported_rows().len() <= 1 {
         return capitalize(&claim);
     }
 
-    let row = summary.rows.iter().find(|row| row.name() == check.row);
     format!("For {}, {claim}", row.map_or_else(|| check.row.clone(), |row| subject(summary, row)))
 }
 

@@ -3,10 +3,13 @@
 use rumormill_results::{FaultReport, Phase, format::pluralize, format::time};
 use rumormill_scenario::FaultKind;
 
-use super::{DrawnTrack, LEFT, TimeAxis, moment, start_seconds};
-use crate::chart::{
-    color, group_by,
-    svg::{Anchor, Svg, text_width, truncate},
+use super::{DrawnTrack, LEFT, TimeAxis, start_seconds};
+use crate::{
+    chart::{
+        color, group_by,
+        svg::{Anchor, Svg, text_width, truncate},
+    },
+    format::moment,
 };
 
 /// The height of a phase strip or a row of labels.

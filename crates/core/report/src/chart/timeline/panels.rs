@@ -10,6 +10,7 @@ const LOG_SCALE_RATIO: f64 = 25.0;
 /// A log scale ends this many times below the lowest median, so that near-zero samples don't squash it.
 const LOG_SCALE_DEPTH: f64 = 10.0;
 const TALL: f64 = 96.0;
+const MEDIUM: f64 = 70.0;
 const SHORT: f64 = 44.0;
 
 pub(super) struct Panel {
@@ -19,6 +20,19 @@ pub(super) struct Panel {
     pub(super) signals: &'static [Signal],
     /// Whether a metric's thresholds belong in this panel.
     pub(super) shows: fn(Metric) -> bool,
+    pub(super) role: Role,
+}
+
+/// What sets a panel apart.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Role {
+    Plain,
+    /// Its gaps are labeled.
+    Latency,
+    /// Its peak is labeled.
+    Bandwidth,
+    /// It only appears if something disturbs the cluster.
+    Staleness,
 }
 
 /// One line per track.
@@ -27,11 +41,13 @@ pub(super) struct Signal {
     /// The CSS class.
     pub(super) style: &'static str,
     pub(super) read: ReadSignal,
+    /// What follows a value in the tooltip.
+    pub(super) note: fn(&SeriesInterval) -> Option<String>,
 }
 
 type ReadSignal = fn(&SeriesInterval) -> Option<SampledRate>;
 
-pub(super) const PANELS: [Panel; 7] = [
+pub(super) const PANELS: [Panel; 8] = [
     Panel {
         shows: |metric| matches!(metric, metric::OFFERED | metric::DELIVERED),
         ..panel(
@@ -46,6 +62,7 @@ pub(super) const PANELS: [Panel; 7] = [
     },
     Panel {
         shows: |metric| metric.base() == metric::CONVERGENCE,
+        role: Role::Latency,
         ..panel(
             "Convergence",
             Unit::Seconds,
@@ -57,12 +74,38 @@ pub(super) const PANELS: [Panel; 7] = [
         )
     },
     Panel {
-        shows: |metric| metric == metric::BANDWIDTH,
+        role: Role::Staleness,
         ..panel(
-            "Mean bandwidth per node",
+            "Outstanding deliveries",
+            Unit::Plain,
+            MEDIUM,
+            &[solid("outstanding", |at| at.outstanding.map(exact))],
+        )
+    },
+    Panel {
+        shows: |metric| {
+            matches!(
+                metric.base(),
+                metric::BANDWIDTH
+                    | metric::BANDWIDTH_NODE_MAX
+                    | metric::BANDWIDTH_NODE_P99
+                    | metric::BANDWIDTH_FAULT_FREE
+            )
+        },
+        role: Role::Bandwidth,
+        ..panel(
+            "Bandwidth",
             Unit::Rate,
             TALL,
-            &[solid("bandwidth", |at| Some(at.wire_bytes_per_node_per_second))],
+            &[
+                solid("mean", |at| Some(at.wire_bytes_per_node_per_second)),
+                Signal {
+                    name: "busiest node",
+                    style: "thin",
+                    read: |at| Some(at.peak?.bytes_per_second.into()),
+                    note: |at| Some(format!(" (n{})", at.peak?.node)),
+                },
+            ],
         )
     },
     panel("Live nodes", Unit::Count, SHORT, &[solid("live", |at| Some(exact(at.nodes_up)))]),
@@ -82,15 +125,15 @@ pub(super) const PANELS: [Panel; 7] = [
 ];
 
 const fn panel(title: &'static str, unit: Unit, height: f64, signals: &'static [Signal]) -> Panel {
-    Panel { title, unit, height, signals, shows: |_| false }
+    Panel { title, unit, height, signals, shows: |_| false, role: Role::Plain }
 }
 
 const fn solid(name: &'static str, read: ReadSignal) -> Signal {
-    Signal { name, style: "solid", read }
+    Signal { name, style: "solid", read, note: |_| None }
 }
 
 const fn dashed(name: &'static str, read: ReadSignal) -> Signal {
-    Signal { name, style: "dashed", read }
+    Signal { name, style: "dashed", read, note: |_| None }
 }
 
 fn seconds(us: u64) -> SampledRate {
@@ -104,6 +147,12 @@ fn exact(count: u64) -> SampledRate {
 impl Panel {
     pub(super) fn values(&self, track: &DrawnTrack<'_>) -> impl Iterator<Item = SampledRate> + Clone {
         self.signals.iter().flat_map(|signal| track.intervals.iter().filter_map(signal.read))
+    }
+
+    /// The signals that these tracks have. Older results lack some.
+    pub(super) fn signals_in(&self, tracks: &[DrawnTrack<'_>]) -> impl Iterator<Item = &'static Signal> {
+        let intervals = tracks.iter().flat_map(|track| &track.intervals);
+        self.signals.iter().filter(move |signal| intervals.clone().any(|at| (signal.read)(at).is_some()))
     }
 
     /// Fits a scale to the tracks and thresholds. Returns `None` if the panel has nothing to show.
@@ -140,7 +189,7 @@ impl Panel {
         }
 
         let median = medians.into_iter().fold(highest, f64::min);
-        if self.height == SHORT || highest < LOG_SCALE_RATIO * median {
+        if self.height < TALL || highest < LOG_SCALE_RATIO * median {
             return Some(Scale::up_to(highest));
         }
         let lowest = extremes.into_iter().filter(|&value| value > 0.0).fold(highest, f64::min);
@@ -151,6 +200,6 @@ impl Panel {
         if self.unit == Unit::Count {
             return vec![scale.value(0.0), scale.value(1.0)];
         }
-        scale.ticks(if self.height == SHORT { 3 } else { 5 })
+        scale.ticks(if self.height < TALL { 3 } else { 5 })
     }
 }
