@@ -1,5 +1,7 @@
 //! Names the nodes and moments behind a row's peaks and errors.
 
+use std::cmp::Reverse;
+
 use itertools::Itertools;
 use rumormill_results::{Metric, Row, RunEntry, Summary, format::pluralize, metric, text::list};
 
@@ -20,8 +22,11 @@ pub(crate) fn source(summary: &Summary, row: &Row, metric: Metric) -> Option<Str
 
 /// One undelivered write of the row that has the most.
 pub(crate) fn undelivered_write(summary: &Summary, rows: &[&Row]) -> Option<String> {
-    let (run, place) = worst_run(summary, rows, metric::UNDELIVERED)?;
+    let row = rows.iter().rev().max_by_key(|row| row.metrics.count(metric::UNDELIVERED))?;
+    let run = summary.worst_run(row, metric::UNDELIVERED)?;
     let write = run.evidence.undelivered_write.as_ref()?;
+
+    let place = place(summary, row, run);
     let key = write.key.as_ref().map(|key| format!(" to the key {key:?}")).unwrap_or_default();
     Some(format!(
         "undelivered{place}, for example: the write of n{}{key} at {}",
@@ -30,25 +35,29 @@ pub(crate) fn undelivered_write(summary: &Summary, rows: &[&Row]) -> Option<Stri
     ))
 }
 
-/// The nodes that were declared dead most often, in the row that has the most false positives.
+/// The nodes that were declared dead most often, in the run that has the worst of them.
 pub(crate) fn false_positives(summary: &Summary, rows: &[&Row]) -> Option<String> {
-    let (run, place) = worst_run(summary, rows, metric::FALSE_POSITIVES)?;
+    let affected = rows.iter().filter(|row| row.metrics.count(metric::FALSE_POSITIVES) > 0);
+    let runs = affected.flat_map(|&row| summary.runs_of(row).into_iter().map(move |run| (row, run)));
+    let (row, run) =
+        runs.min_by_key(|(_, run)| Reverse(run.evidence.false_positives.first().map(|worst| worst.times)))?;
+
     let members = run.evidence.false_positives.iter();
     let names =
         members.map(|member| format!("n{} ({})", member.node, pluralize(member.times, "time", "times")));
     let names = names.collect_vec();
-    (!names.is_empty()).then(|| format!("declared dead most often{place}: {}", list(&names)))
+    let place = place(summary, row, run);
+    (!names.is_empty())
+        .then(|| format!("declared dead most often{place}: {}, counting each observer", list(&names)))
 }
 
-/// The run with the most errors in the row with the most, and the words that say which that is.
-fn worst_run<'a>(summary: &'a Summary, rows: &[&Row], metric: Metric) -> Option<(&'a RunEntry, String)> {
-    let row = rows.iter().rev().max_by_key(|row| row.metrics.count(metric))?;
-    let run = summary.worst_run(row, metric)?;
+/// Says which run of which row something is about, unless there is only one.
+fn place(summary: &Summary, row: &Row, run: &RunEntry) -> String {
     let mut place = in_run(row, run);
     if summary.rows.len() > 1 {
         place += &format!(" ({})", row_name(summary, row, &summary.parameters()));
     }
-    Some((run, place))
+    place
 }
 
 fn in_run(row: &Row, run: &RunEntry) -> String {

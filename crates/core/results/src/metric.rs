@@ -339,6 +339,11 @@ impl Metric {
         self.unit == Unit::Count && self.better == Better::Lower
     }
 
+    /// Whether it is a rate at which one node sends, with all of its traffic.
+    pub fn is_node_bandwidth(self) -> bool {
+        matches!(self.base(), BANDWIDTH | BANDWIDTH_FAULT_FREE | BANDWIDTH_NODE_P99 | BANDWIDTH_NODE_MAX)
+    }
+
     /// Whether it is a time that the cluster took for something after its boot.
     pub fn is_latency(self) -> bool {
         self.unit == Unit::Seconds && self.basis == Basis::Times && self.group != MetricGroup::Boot

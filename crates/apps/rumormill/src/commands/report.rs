@@ -12,14 +12,14 @@ use rumormill_report::{
     html::{self, embedded_invocation},
     is_export, run_page_name, summary_files,
 };
-use rumormill_results::{Metric, Report, SummaryKind, text::shell_word};
+use rumormill_results::{Metric, Report, Status, SummaryKind, text::shell_word};
 use rumormill_sweep::files::{RunDirectory, confined};
 
 use crate::{
     exit_code::SUCCESS,
     options::metrics,
     plot::save_chart,
-    results::{SavedResult, holds_result},
+    results::{SavedResult, holds_result, read_summary},
     sweep,
     terminal::output,
 };
@@ -105,11 +105,11 @@ pub(crate) fn run(args: &ReportArgs) -> Result<u8, Error> {
             || format!("No results in {RUNS}/ yet. Create one with rumormill run, compare or load.\n");
         return output::print(&list::results_below(Path::new(RUNS)).unwrap_or_else(empty)).map(|()| SUCCESS);
     };
-    if args.plot.is_none()
-        && !args.all_metrics
-        && !holds_result(path)
-        && let Some(text) = list::results_below(path)
-    {
+    if args.plot.is_none() && !args.all_metrics && path.is_dir() && !holds_result(path) {
+        let text = list::results_below(path).ok_or_else(|| {
+            Error::input(format!("there is no result in or below `{}`", path.display()))
+                .hint("create one with `rumormill run`")
+        })?;
         return output::print(&text).map(|()| SUCCESS);
     }
 
@@ -125,16 +125,20 @@ pub(crate) fn run(args: &ReportArgs) -> Result<u8, Error> {
             restore_and_print(&report, &directory, detail)?;
         }
         (None, _) => {
-            let page = single_run.map(|directory| save_run_page(&report, &directory)).transpose()?.flatten();
-            let location = page.as_ref().unwrap_or(path).display().to_string();
-            output::print_summary(&Layout::new(&report, detail), Vec::new(), location)?;
+            let mut layout = Layout::new(&report, detail);
+            let mut page = None;
+            if let Some(directory) = single_run {
+                layout.remark = run_remark(&layout.remark, &directory);
+                page = save_run_page(&report, &layout, &directory)?;
+            }
+            output::print_summary(&layout, Vec::new(), page.as_ref().unwrap_or(path).display().to_string())?;
         }
     }
     Ok(SUCCESS)
 }
 
 /// Writes the page of a single run next to its directory. Returns its path, unless that place is read-only.
-fn save_run_page(report: &Report, directory: &Path) -> Result<Option<PathBuf>, Error> {
+fn save_run_page(report: &Report, layout: &Layout, directory: &Path) -> Result<Option<PathBuf>, Error> {
     // The name of `.` says nothing.
     let resolved = directory.canonicalize().ok().filter(|_| directory.file_name().is_none());
     let directory = resolved.as_deref().unwrap_or(directory);
@@ -152,10 +156,27 @@ fn save_run_page(report: &Report, directory: &Path) -> Result<Option<PathBuf>, E
         return Err(foreign_file(&path));
     }
 
-    let mut layout = Layout::new(report, Detail::Summary);
+    let mut layout = layout.clone();
     layout.invocation.command = format!("rumormill report {}", shell_word(&name));
     restore(parent, vec![Export::new(file, html::report(report, &layout))])?;
     Ok(path.exists().then_some(path))
+}
+
+/// Thresholds apply to whole rows, so a run that is `OK` may be the reason why its row failed.
+fn run_remark(remark: &str, directory: &Path) -> String {
+    let Some(status @ (Status::Pass | Status::Fail)) = status_of_row(directory) else {
+        return remark.to_owned();
+    };
+    format!("{remark} Thresholds aren't checked for a single run. Its row has the status {status}.")
+        .trim()
+        .to_owned()
+}
+
+fn status_of_row(run_directory: &Path) -> Option<Status> {
+    let path = run_directory.canonicalize().ok()?;
+    let summary = read_summary(path.parent()?).ok()??;
+    let run = summary.runs.iter().find(|run| path.ends_with(&run.directory))?;
+    Some(summary.rows.iter().find(|row| row.variant == run.variant && row.point == run.point)?.status)
 }
 
 /// Whether the directory has another result's HTML report, which this one lacks the data to replace.

@@ -45,7 +45,10 @@ fn peaks_agree(result: &Run, series: &[Line]) -> TestCaseResult {
     let peak = result.details.evidence.peak.expect("the run has a peak");
     let line = measured.iter().find(|line| Some(number(line, "bandwidth-max")) == highest).expect("a line");
     prop_assert_eq!(number(line, "busiest_node"), f64::from(peak.node));
-    prop_assert!((number(line, "time_s") - peak.at_seconds).abs() < 1.0, "{peak:?} in {line:?}");
+    // A long run merges several seconds into a line.
+    let end = number(line, "time_s");
+    let start = series.iter().map(|other| number(other, "time_s")).rfind(|&time| time < end).unwrap_or(0.0);
+    prop_assert!(start < peak.at_seconds && peak.at_seconds <= end, "{peak:?} in {line:?}");
     Ok(())
 }
 
@@ -56,7 +59,7 @@ fn links_limit_every_node(result: &Run, series: &[Line]) -> TestCaseResult {
         prop_assert!(result.metrics.or_zero(metric) <= limit, "{metric} is {:?}", result.metrics.get(metric));
     }
     for line in series {
-        prop_assert!(number(line, "bandwidth-max") <= limit, "{line:?}");
+        prop_assert!(number(line, "bandwidth-max").max(number(line, "bandwidth-mean")) <= limit, "{line:?}");
     }
 
     // Unlike the rates, the totals are never capped. They would show traffic that bypasses the link.

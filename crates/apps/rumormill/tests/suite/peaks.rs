@@ -119,10 +119,27 @@ fn false_positives_name_the_nodes_of_the_event_log() {
 }
 
 #[test]
-fn the_shortest_phase_has_its_peak_in_the_series() {
+fn a_last_fraction_of_a_second_has_its_own_line() {
     let dir = tempfile::tempdir().expect("a temporary directory");
-    let (_, run) = page_and_run(dir.path(), "run --on sim -n 20 --rate 50 --set phases.measure=1s", 0);
+    let line = r#"run --on sim -n 6 --protocol all-to-all --rate 0 -d 5400ms --set workload.values=random --set write=[{at="5300ms",bytes=20000}]"#;
+    let (_, run) = page_and_run(dir.path(), line, 0);
+
     let series = read_csv(&run_directory(&dir.path().join("out")).join("series.csv"));
-    let line = series.iter().filter(|line| line["phase"] == "measure").exactly_one().expect("one line");
-    assert_eq!(line["bandwidth-max"].parse(), Ok(run.number(metric::BANDWIDTH_MAX)));
+    let is_high =
+        |line: &&BTreeMap<String, String>| line["bandwidth-max"].parse::<f64>().expect("a number") > 20_000.0;
+    let peak = series.iter().filter(is_high).exactly_one().expect("the write shows once");
+    assert_eq!([peak["time_s"].as_str(), &peak["phase"]], ["5.4", "measure"]);
+    assert_eq!(peak["bandwidth-max"].parse(), Ok(run.number(metric::BANDWIDTH_MAX)));
+}
+
+#[test]
+fn a_full_link_passes_a_threshold_at_its_rate() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let line = "run --on sim -n 20 -d 20s --rate 30 --protocol central --set network.rate=160kbit \
+                --threshold bandwidth-max<=20kB/s -q --out out";
+    command(dir.path(), line).output().expect("the binary runs");
+
+    let summary = summary(&dir.path().join("out"));
+    let check = &summary.thresholds[0].checks[0];
+    assert_eq!((check.value, check.is_lower_bound, check.passed), (Some(20_000.0), false, true));
 }

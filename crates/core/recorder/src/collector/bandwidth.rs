@@ -33,8 +33,9 @@ pub(super) fn finish(end: &End<'_>, run: &mut Run) {
 
     add_samples(traffic, run);
     // The exact mean replaces that of the one-second samples.
-    add_rates(&mut run.metrics, &total, traffic.live_seconds.iter().sum(), ip);
-    add_busiest_nodes(run, &traffic.counters_by_node, &traffic.live_seconds, &uplink_limits(end.case), ip);
+    let seconds = sending_seconds(traffic);
+    add_rates(&mut run.metrics, &total, seconds.iter().sum(), ip);
+    add_busiest_nodes(run, &traffic.counters_by_node, &seconds, ip);
 
     run.metrics.set(metric::BANDWIDTH_TOTAL, sent);
     run.metrics.set(metric::BANDWIDTH_CLUSTER, sent / traffic.seconds());
@@ -69,6 +70,23 @@ fn add_samples(traffic: &Traffic<'_>, run: &mut Run) {
     run.details.evidence.peak = Some(peak);
 }
 
+/// Each node's uptime, or the time that its link needed if that is longer, because a queue keeps draining after a crash.
+fn sending_seconds(traffic: &Traffic<'_>) -> Vec<f64> {
+    // Otherwise, rounding could put a full link just above its rate.
+    const MARGIN: f64 = 1.0 + 1e-12;
+
+    let mut seconds = traffic.live_seconds.clone();
+    for ((seconds, counters), limit) in
+        seconds.iter_mut().zip(&traffic.counters_by_node).zip(uplink_limits(traffic.case))
+    {
+        let needed = counters.wire_bytes(traffic.case.network.ip) as f64 / limit.max(1) as f64;
+        if limit < u64::MAX && needed > *seconds {
+            *seconds = needed * MARGIN;
+        }
+    }
+    seconds
+}
+
 /// Divides the totals by the nodes' combined uptime, so that message types add up and a crashed node only
 /// counts while it was up.
 fn add_rates(metrics: &mut Metrics, total: &TrafficCounters, node_seconds: f64, ip: IpVersion) {
@@ -89,20 +107,12 @@ fn add_rates(metrics: &mut Metrics, total: &TrafficCounters, node_seconds: f64, 
 }
 
 /// Percentiles use the nearest rank, so each is the rate of a real node. `seconds` has their uptimes.
-fn add_busiest_nodes(
-    run: &mut Run,
-    nodes: &[TrafficCounters],
-    seconds: &[f64],
-    limits: &[u64],
-    ip: IpVersion,
-) {
+fn add_busiest_nodes(run: &mut Run, nodes: &[TrafficCounters], seconds: &[f64], ip: IpVersion) {
     let shortest = seconds.iter().copied().fold(0.0, f64::max) * MIN_UPTIME_FRACTION;
     let mut rates = Vec::new();
     for (node, (counters, &seconds)) in nodes.iter().zip(seconds).enumerate() {
         if seconds > 0.0 && seconds >= shortest {
-            // A queue keeps draining after a crash, which adds bytes but no uptime.
-            let limit = limits.get(node).copied().unwrap_or(u64::MAX);
-            rates.push(((counters.wire_bytes(ip) as f64 / seconds).min(limit as f64), node as u32));
+            rates.push((counters.wire_bytes(ip) as f64 / seconds, node as u32));
         }
     }
     rates.sort_by(|left, right| left.0.total_cmp(&right.0));
@@ -279,7 +289,7 @@ mod tests {
         total.add(&nodes[1]);
         let mut run = Run::default();
         add_rates(&mut run.metrics, &total, 12.0, IpVersion::V4);
-        add_busiest_nodes(&mut run, &nodes, &[2.0, 10.0, 0.0], &[], IpVersion::V4);
+        add_busiest_nodes(&mut run, &nodes, &[2.0, 10.0, 0.0], IpVersion::V4);
         assert_eq!(run.details.evidence.busiest_node, Some(0));
 
         let wire = [2.0 * 110.0 + 1_274.0 + 5.0 * 28.0, 15.0 * 110.0 + 1_274.0 + 18.0 * 28.0];

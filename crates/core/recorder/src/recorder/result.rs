@@ -16,7 +16,7 @@ use crate::{
     Ending, RunOutcome, TimedSnapshot,
     collector::{End, Observation},
     time::micros,
-    traffic::Traffic,
+    traffic::{Traffic, links::uplink_limits},
     validity::{
         Facts,
         stall::{self, Stall, StallEffect},
@@ -118,7 +118,7 @@ impl<'a> Recorder<'a> {
         let trend = traffic.trend().filter(|_| run.verdict.status.is_valid());
         run.details.trend = trend.map(|trend| Trend { warm_up_bandwidth: self.warm_up_bandwidth(), ..trend });
         if run.verdict.has(code::LATE_DELIVERIES) {
-            mark_traffic_as_lower_bound(&mut run);
+            mark_traffic_as_lower_bound(case, &mut run);
         }
         run
     }
@@ -246,11 +246,15 @@ fn silence(traffic: &Traffic<'_>) -> Option<Anomaly> {
     Some(Anomaly { kind: AnomalyKind::Silence, at_us, node: 0, first_observer: 0, nodes, write: None })
 }
 
-fn mark_traffic_as_lower_bound(run: &mut Run) {
+/// A node's figure that has reached the rate of the fastest link can't be any higher, so it stays exact.
+fn mark_traffic_as_lower_bound(case: &Case, run: &mut Run) {
+    let fastest_link = uplink_limits(case).into_iter().max().unwrap_or(u64::MAX) as f64;
     let last_stage = run.details.stages.last_mut().map(|stage| &mut stage.metrics);
     for metrics in last_stage.into_iter().chain([&mut run.metrics]) {
         let marked = metrics.iter().map(|(metric, value)| {
-            (metric, Value { is_lower_bound: value.is_lower_bound || metric.unit == Unit::Rate, ..value })
+            let can_rise =
+                metric.unit == Unit::Rate && !(metric.is_node_bandwidth() && value.number >= fastest_link);
+            (metric, Value { is_lower_bound: value.is_lower_bound || can_rise, ..value })
         });
         *metrics = marked.collect();
     }

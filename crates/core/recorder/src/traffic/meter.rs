@@ -117,6 +117,7 @@ impl Meter {
         let applied = if self.is_running() { applied } else { self.applied_writes.end };
         let after = self.after.unwrap_or_else(|| last.clone());
         // The last snapshot ends the last second, so that the samples add up to the bytes of the phase.
+        self.samples.phase.end = self.samples.phase.end.min(after.at);
         let second = self.samples.current_second();
         let live_seconds = truth.generations.seconds(&(second.start..after.at.min(second.end)));
         self.samples.sample_bandwidth(&after.snapshot.sent_wire_bytes(case.network.ip), &live_seconds);

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use maud::{Html, html};
 use rumormill_results::{
-    Metric, Report, Row, RowCharts, Status, Summary, ThresholdResult, Unit, metric, text::shell_word,
+    Metric, Report, Row, RowCharts, Status, Summary, ThresholdResult, Unit, Verdict, merge_warnings, metric,
+    text::shell_word,
 };
 
 use super::{figures::cards, notices, packed::pack, prose, report::timeline, tone_class};
@@ -97,7 +98,7 @@ fn content(summary: &Summary, row: &Row, charts: RowCharts, metrics: &[Metric]) 
 
 /// The summary that a row would have had on its own.
 fn summary_of_row(summary: &Summary, row: &Row) -> Summary {
-    // The thresholds and warnings of a load test name the test, rather than a step.
+    // The thresholds of a load test name the test, rather than a step.
     let name = row.name();
     let mut thresholds = Vec::new();
     for result in &summary.thresholds {
@@ -108,11 +109,20 @@ fn summary_of_row(summary: &Summary, row: &Row) -> Summary {
         }
     }
 
+    // The summary's warnings may quote the figures of another row.
+    let runs = summary.runs_of(row);
+    let verdicts = Vec::from_iter(
+        runs.iter().map(|run| Verdict { warnings: run.warnings.clone(), ..Verdict::default() }),
+    );
+    let mut warnings =
+        merge_warnings(&Vec::from_iter(verdicts.iter().map(|verdict| (name.clone(), verdict))));
+    warnings.iter_mut().for_each(|warning| warning.text_varies = false);
+
     Summary {
         thresholds,
-        warnings: summary.warnings.iter().filter(|warning| warning.rows.contains(&name)).cloned().collect(),
+        warnings,
         rows: vec![Row { step: None, ..row.clone() }],
-        runs: summary.runs_of(row).into_iter().cloned().collect(),
+        runs: runs.into_iter().cloned().collect(),
         ..Summary::default()
     }
 }

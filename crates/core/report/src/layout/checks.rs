@@ -76,7 +76,10 @@ pub(super) fn sources(summary: &Summary) -> Vec<Option<String>> {
         let source = evidence::source(summary, row, result.parsed()?.metric())?;
         Some(match result.checks.len() {
             1 => format!(", from {source}"),
-            _ => format!(", at worst from {source} ({})", row_name(summary, row, &summary.parameters())),
+            _ => {
+                let name = row_name(summary, row, &summary.parameters());
+                format!(", at worst with {} from {source} ({name})", result.show(worst))
+            }
         })
     };
     summary.thresholds.iter().map(source).collect()

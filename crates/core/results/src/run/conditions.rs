@@ -382,6 +382,12 @@ fn caveats(case: &Case) -> Vec<String> {
 }
 
 impl Network {
+    /// The rate of the fastest uplink, if all are limited. With zones, a node can have several.
+    pub(crate) fn node_bytes_per_second_max(&self) -> Option<f64> {
+        let rates: Option<Vec<_>> = self.up_bits_per_second.iter().copied().collect();
+        rates?.into_iter().max().filter(|_| self.zones == 0).map(|bits| bits as f64 / 8.0)
+    }
+
     fn new(case: &Case) -> Self {
         let zones = case.zones.len();
         let links: Vec<_> = case.network_paths().collect();

@@ -27,18 +27,7 @@ impl Recording {
     /// Sets the time series, and adds what only the recorder knows. Its samples are the ones behind the metrics,
     /// whereas progress is sampled on a schedule of its own.
     pub fn set_series(&mut self, mut series: Vec<SeriesInterval>) {
-        let mut peaks = self.peaks.as_slice();
-        let mut measured =
-            series.iter_mut().filter(|interval| interval.phase == Phase::Measure.name()).peekable();
-        while let Some(interval) = measured.next() {
-            // A second belongs to the interval that contains its middle.
-            let end_seconds =
-                if measured.peek().is_some() { interval.time_seconds + 0.5 } else { f64::INFINITY };
-            let count = peaks.partition_point(|peak| peak.at_seconds < end_seconds);
-            interval.peak = Peak::highest(peaks.iter().take(count.max(1)).copied());
-            peaks = &peaks[count..];
-        }
-
+        self.add_peaks(&mut series);
         if let Some(outstanding) = &self.outstanding {
             for interval in &mut series {
                 let seconds_back = 0..interval.seconds.round().max(1.0) as u32;
@@ -51,6 +40,29 @@ impl Recording {
             }
         }
         self.series = series;
+    }
+
+    /// Gives each second of the measured phase to the interval that contains its middle, which thereby belongs to
+    /// that phase. With several hosts, the intervals aren't aligned with it.
+    fn add_peaks(&self, series: &mut [SeriesInterval]) {
+        let highest = Peak::highest(self.peaks.iter().copied()).map_or(0.0, |peak| peak.bytes_per_second);
+        let mut peaks = self.peaks.as_slice();
+        let mut intervals = series.iter_mut().peekable();
+        while let Some(interval) = intervals.next() {
+            let end_seconds = if intervals.peek().is_some() { interval.time_seconds } else { f64::INFINITY };
+            let is_over =
+                |peak: &Peak| f64::midpoint(peak.at_seconds.ceil() - 1.0, peak.at_seconds) <= end_seconds;
+            let (own, later) = peaks.split_at(peaks.partition_point(is_over));
+            peaks = later;
+
+            if !own.is_empty() {
+                Phase::Measure.name().clone_into(&mut interval.phase);
+                interval.peak = Peak::highest(own.iter().copied());
+            } else if interval.phase == Phase::Measure.name() {
+                // Such an interval is mostly warm-up, which mustn't outdo the metric.
+                interval.peak = interval.peak.filter(|peak| peak.bytes_per_second <= highest);
+            }
+        }
     }
 }
 

@@ -282,8 +282,13 @@ fn evaluate(threshold: &Threshold, all: &[Threshold], rows: &mut [Row]) -> Thres
         // A latency that is only marked for scheduling delay is still what the nodes experienced.
         let accepts_marks =
             row.status != Status::Invalid && !row.warnings.iter().any(|code| code == code::CLOCK_UNCERTAINTY);
+        // However much was left to send, no node can exceed its link.
+        let link_limit = row.cluster().and_then(|cluster| cluster.network.node_bytes_per_second_max());
+        let is_capped =
+            metric.is_node_bandwidth() && link_limit.is_some_and(|limit| threshold.accepts(limit, false));
         let passed = value.is_some_and(|value| {
-            (accepts_marks || !value.is_invalid) && threshold.accepts(value.number, value.is_lower_bound)
+            (accepts_marks || !value.is_invalid)
+                && threshold.accepts(value.number, value.is_lower_bound && !is_capped)
         });
 
         let row_thresholds = all.iter().filter(|other| row.point.is_selected(&row.variant, other.selector()));

@@ -83,15 +83,7 @@ pub(super) const PANELS: [Panel; 8] = [
         )
     },
     Panel {
-        shows: |metric| {
-            matches!(
-                metric.base(),
-                metric::BANDWIDTH
-                    | metric::BANDWIDTH_NODE_MAX
-                    | metric::BANDWIDTH_NODE_P99
-                    | metric::BANDWIDTH_FAULT_FREE
-            )
-        },
+        shows: Metric::is_node_bandwidth,
         role: Role::Bandwidth,
         ..panel(
             "Bandwidth",
