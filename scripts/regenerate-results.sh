@@ -101,7 +101,7 @@ compare_sim() {
 partition() {
     run run examples/partition.toml
     save summary.json scenario.toml
-    screenshot "$scratch/run" report.png 1128
+    screenshot "$scratch/run" report.png 1290
 }
 
 # usage: screenshot RESULT IMAGE HEIGHT
