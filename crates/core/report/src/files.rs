@@ -204,7 +204,7 @@ fn belong_to(histograms: &Histograms, run: &Run) -> bool {
 
         let mut quantiles =
             row.parts().into_iter().filter_map(|metric| Some((metric, metric.statistic?.quantile()?)));
-        // A histogram rounds up, but the run may know its exact maximum.
+        // A histogram rounds up, whereas a run's bandwidth stops at the rate of its link.
         let highest = (run.metrics.or_zero(row.at(Statistic::Max)) * row.histogram_scale()).round() as u64;
         let have_same_quantiles = quantiles.all(|(metric, quantile)| {
             let value = histogram.quantile(quantile);

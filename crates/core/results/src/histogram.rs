@@ -75,6 +75,11 @@ impl Histogram {
         self.counts.value_at_quantile(fraction.max(f64::MIN_POSITIVE))
     }
 
+    /// The value that a quantile would give for this sample, which is at most 0.1% higher.
+    pub fn rounded(&self, value: u64) -> u64 {
+        self.counts.highest_equivalent(value)
+    }
+
     /// Reads an exported histogram. `None` if its precision or its range differs.
     pub fn from_counts(counts: Hdr<u64>) -> Option<Self> {
         let mut all = Self::default();

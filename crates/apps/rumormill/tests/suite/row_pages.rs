@@ -55,8 +55,8 @@ fn each_row_of_a_sweep_has_its_charts_and_its_peak() {
         assert!(report.contains(&format!(r##"<a href="#{id}" aria-label="{}, "##, row.variant)), "{id}");
         let page = row_page(&report, &id);
 
-        let runs = summary.runs_of(row).into_iter().filter_map(|run| run.evidence.peak);
-        let peak = runs.filter(|peak| peak.bytes_per_second == row.number(metric::BANDWIDTH_MAX)).last();
+        let mut peaks = summary.runs_of(row).into_iter().filter_map(|run| run.evidence.peak);
+        let peak = peaks.find(|peak| peak.bytes_per_second == row.number(metric::BANDWIDTH_MAX));
         let label = format!("n{} peaks at", peak.expect("a run has the row's peak").node);
         for part in [r#"data-chart="bandwidth""#, "partition of", "Outstanding deliveries", &label] {
             assert!(page.contains(part), "{id} lacks {part}");

@@ -169,10 +169,11 @@ impl BandwidthSamples {
 
     /// Records a sample for each node that was up during the current second, according to `live_seconds`.
     pub(super) fn sample_bandwidth(&mut self, sent_wire_bytes: &[u64], live_seconds: &[f64]) {
+        let limit = |node: usize| self.limits.get(node).copied().unwrap_or(u64::MAX);
         let mut busiest: Option<(usize, u64)> = None;
         let readings = self.sent_wire_bytes.iter_mut().zip(sent_wire_bytes).zip(live_seconds);
         for (node, ((before, &now), &live)) in readings.enumerate() {
-            let bytes = now.saturating_sub(*before).min(self.limits.get(node).copied().unwrap_or(u64::MAX));
+            let bytes = now.saturating_sub(*before).min(limit(node));
             *before += bytes;
             // A leaving node already counts as down while it sends its last messages.
             if live > 0.0 || bytes > 0 {
@@ -185,7 +186,9 @@ impl BandwidthSamples {
 
         if let Some((node, bytes)) = busiest {
             let at_seconds = (self.current_second().end.min(self.phase.end) - self.phase.start).as_secs_f64();
-            self.add_peak(Peak { node: node as u32, bytes_per_second: bytes as f64, at_seconds });
+            // A peak matches the histogram's maximum, unless that would round it above the link's rate.
+            let bytes_per_second = self.histogram.rounded(bytes).min(limit(node)) as f64;
+            self.add_peak(Peak { node: node as u32, bytes_per_second, at_seconds });
         }
         self.since += SECOND;
     }

@@ -282,7 +282,7 @@ impl<'a> Frame<'a> {
             let y = end.max(free_from).min(lowest);
             let class = format!("tag {}", color(line.color));
             self.svg.toggle(line.color, |svg| {
-                svg.text(&class, Anchor::Start, (self.right + 8.0, y + 4.0), &line.name)
+                svg.text(&class, Anchor::Start, (self.right + 8.0, y + 4.0), &line.name);
             });
             free_from = y + LABEL_HEIGHT;
         }

@@ -83,7 +83,7 @@ fn combine(metric: Metric, runs: &[&Metrics], histogram: Option<&Histogram>, are
     let combined = match (metric.across_seeds, metric.tail_quantile(), histogram) {
         (AcrossSeeds::Sum, ..) => Value::exact(numbers.iter().sum()),
         (_, Some(quantile), Some(histogram)) => {
-            // A histogram rounds up, but the runs may know their exact maximum.
+            // A histogram rounds up, whereas a run's bandwidth stops at the rate of its link.
             let highest =
                 runs.iter().filter_map(|run| run.number(metric.at(Statistic::Max))).reduce(f64::max);
             let merged = histogram.quantile(quantile) as f64 / metric.histogram_scale();

@@ -99,7 +99,8 @@ impl Case {
         let gossip = &self.subject().gossip;
         let round = gossip.round_interval().max(self.workload.burst_interval).max(2 * self.delay_max());
         let longest_write_bytes = self.longest_write().map_or(0, |(_, bytes)| bytes);
-        let write_bytes_per_second = self.peak_writes_per_second() * longest_write_bytes as f64;
+        let writes_per_second = self.peak_writes_per_second() + self.peak_fixed_writes_per_second() as f64;
+        let write_bytes_per_second = writes_per_second * longest_write_bytes as f64;
         let resent_bytes = footprint.state_bytes_per_second / self.cluster.nodes as f64
             * gossip.full_sync_interval.unwrap_or(round).as_secs_f64();
 

@@ -1,6 +1,6 @@
 //! What the workload, the stages, the `[[write]]` entries and a trace add up to.
 
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
 use crate::{
     Scenario,
@@ -87,6 +87,15 @@ impl Scenario {
     pub(crate) fn largest_burst_bytes(&self) -> usize {
         let traced = self.traced_workload().map_or(0, |trace| trace.outline.largest_burst_bytes);
         self.writes.iter().map(|burst| burst.all_bytes(self)).fold(traced, usize::max)
+    }
+
+    /// The most writes that `[[write]]` entries issue in one second, counted like those of a trace.
+    pub(crate) fn peak_fixed_writes_per_second(&self) -> usize {
+        let mut by_second = BTreeMap::<u64, usize>::new();
+        for write in &self.writes {
+            *by_second.entry(write.at.as_secs()).or_default() += write.count;
+        }
+        by_second.into_values().max().unwrap_or(0)
     }
 
     /// The total count and size of the `[[write]]` entries.
