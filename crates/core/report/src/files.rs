@@ -1,6 +1,6 @@
 //! The files in a result directory: rendering them, and reading back those that charts need.
 
-use std::io;
+use std::{borrow::Cow, io};
 
 use rumormill_results::{
     Histograms, Metric, Recording, Report, Row, Run, SeriesInterval, Statistic, Summary, metric,
@@ -63,10 +63,10 @@ impl Export {
 /// The files that are rendered from a summary.
 pub fn summary_files(report: &Report, layout: &Layout) -> Vec<Export> {
     // Charts use the series as it is saved, so that `report DIR` reproduces the HTML byte for byte.
-    let mut report = report.clone();
-    for run in &mut report.first_runs {
-        if let Some(text) = series::write(run) {
-            run.recording.series = series::read(&text).unwrap_or_default();
+    let mut report = Cow::Borrowed(report);
+    for index in 0..report.first_runs.len() {
+        if let Some(text) = series::write(&report.first_runs[index]) {
+            report.to_mut().first_runs[index].recording.series = series::read(&text).unwrap_or_default();
         }
     }
 

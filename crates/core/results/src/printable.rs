@@ -34,6 +34,7 @@ pub fn printable_lines(text: &str) -> String {
 }
 
 /// Whether `character` is a control, bidirectional formatting or zero-width character.
+#[inline]
 pub fn is_hidden(character: char) -> bool {
     let is_invisible = matches!(
         character,

@@ -331,9 +331,13 @@ fn path(points: &[Position]) -> Option<String> {
 
 /// Rounds to a tenth of a pixel. Infinite and undefined values become 0.
 fn px(value: f64) -> String {
-    // The shortest form is much faster to print than a fixed precision. Adding 0 turns -0 into 0.
-    let rounded = (value * 10.0).round() / 10.0 + 0.0;
-    if rounded.is_finite() { rounded } else { 0.0 }.to_string()
+    // Integers are much faster to print than floats.
+    let tenths = if value.is_finite() { (value * 10.0).round() as i64 } else { 0 };
+    let sign = if tenths < 0 { "-" } else { "" };
+    match (tenths.unsigned_abs() / 10, tenths.unsigned_abs() % 10) {
+        (whole, 0) => format!("{sign}{whole}"),
+        (whole, tenth) => format!("{sign}{whole}.{tenth}"),
+    }
 }
 
 #[cfg(test)]

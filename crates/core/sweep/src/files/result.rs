@@ -1,6 +1,6 @@
 //! Reads the directory of one run.
 
-use std::path::Path;
+use std::{fmt::Display, path::Path};
 
 use rumormill_protocol::Error;
 use rumormill_report::{export::SavedFileError, read_recording};
@@ -27,8 +27,8 @@ pub fn read(path: &Path) -> Result<Run, Error> {
     let content = confined::read_file(path)?;
     let mut json: Value = serde_json::from_str(&content).map_err(malformed)?;
     schema::RUN.upgrade(&mut json)?;
-    if let Some((path, number)) = huge_number(&json, "") {
-        return Err(impossible(path, number));
+    if let Some((path, number)) = huge_number(&json) {
+        return Err(impossible(path.trim_end_matches('.').to_owned(), number));
     }
 
     // The transport's overhead is a remainder, which can be slightly negative.
@@ -54,18 +54,16 @@ pub fn load_recording(run: &mut Run, directory: &Path) -> Result<(), SavedFileEr
 const MAX_FLOAT: f64 = 1e18;
 
 /// The first number beyond [`MAX_FLOAT`], with its path.
-fn huge_number(json: &Value, path: &str) -> Option<(String, f64)> {
+fn huge_number(json: &Value) -> Option<(String, f64)> {
+    let below =
+        |key: &dyn Display, inner| huge_number(inner).map(|(path, value)| (format!("{key}.{path}"), value));
     match json {
         Value::Number(number) => {
             let value = number.as_f64().filter(|value| number.is_f64() && value.abs() > MAX_FLOAT)?;
-            Some((path.trim_start_matches('.').to_owned(), value))
+            Some((String::new(), value))
         }
-        Value::Array(all) => {
-            all.iter().enumerate().find_map(|(index, inner)| huge_number(inner, &format!("{path}.{index}")))
-        }
-        Value::Object(all) => {
-            all.iter().find_map(|(key, inner)| huge_number(inner, &format!("{path}.{key}")))
-        }
+        Value::Array(all) => all.iter().enumerate().find_map(|(index, inner)| below(&index, inner)),
+        Value::Object(all) => all.iter().find_map(|(key, inner)| below(key, inner)),
         _ => None,
     }
 }
