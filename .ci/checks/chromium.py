@@ -97,7 +97,8 @@ class Browser:
                 if self.evaluate(f"Boolean({expression})"):
                     return
             time.sleep(0.05)
-        sys.exit(f"timed out waiting for {expression}; the page says:\n{self.evaluate('document.body.innerText')}")
+        text = self.evaluate("document.body.innerText")
+        sys.exit(f"timed out waiting for {expression}; the page says:\n{text}")
 
     def click(self, selector: str, hold_seconds: float = 0) -> None:
         """Clicks the center of the first visible element that matches."""

@@ -3,8 +3,8 @@
 
 usage: rows-in-chromium.py [--screenshots DIR] DIR
 
-DIR is the result of `run --on sim -n 10,20 --sync full,delta --preset partition`. It needs Chromium and the Python
-package websocket-client.
+DIR is the result of `run --on sim -n 10,20 --sync full,delta --preset partition`. It needs Chromium and
+the Python package websocket-client.
 """
 
 import argparse
@@ -80,10 +80,12 @@ def check_mouse(browser: Browser, node: int) -> None:
 def check_all_metrics(browser: Browser) -> None:
     """The first value of every metric is visible without scrolling sideways."""
     hidden = browser.evaluate("""(() => {
-      const part = [...document.querySelectorAll('details')].find(part => part.textContent.startsWith('All metrics'));
+      const parts = [...document.querySelectorAll('details')];
+      const part = parts.find(part => part.textContent.startsWith('All metrics'));
       part.open = true;
       const edge = part.querySelector('.scroll').getBoundingClientRect().right;
-      return [...part.querySelectorAll('th[scope=row] + td')].filter(cell => cell.getBoundingClientRect().right > edge).length;
+      const cells = [...part.querySelectorAll('th[scope=row] + td')];
+      return cells.filter(cell => cell.getBoundingClientRect().right > edge).length;
     })()""")
     expect(hidden == 0, f"{hidden} values of all metrics are cut off")
 

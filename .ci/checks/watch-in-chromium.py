@@ -85,7 +85,9 @@ def check_live_run(browser: Browser, url: str, screenshots: pathlib.Path | None)
     expect(HOSTILE in browser.evaluate("document.querySelector('header').textContent"), "the name is missing")
 
     browser.click(TIMELINE)
-    wait_for_text(browser, "#tooltip:not([hidden])", "offered.*p99.*bandwidth.*busiest.*suspected.*CPU.*memory")
+    wait_for_text(
+        browser, "#tooltip:not([hidden])", "offered.*p99.*bandwidth.*busiest.*suspected.*CPU.*memory"
+    )
     if screenshots:
         browser.screenshot(screenshots / "watch.png", 1280)
     print("the timeline grows, shows the crash, survives a reload and has a tooltip")
@@ -102,7 +104,10 @@ def check_final_report(browser: Browser, url: str, out: pathlib.Path) -> None:
         shown = float(number) * UNITS[unit]
         expect(abs(shown - float(row[column])) <= 0.01 * shown, f"{column} is {shown}, not {row[column]}")
 
-    expect(str(out / "report.html") in browser.evaluate("document.body.innerText"), "the page doesn't say where it is")
+    expect(
+        str(out / "report.html") in browser.evaluate("document.body.innerText"),
+        "the page doesn't say where it is",
+    )
     expect(browser.evaluate("typeof hacked") == "undefined", "the scenario's name ran a script")
     expect(not browser.errors(url), "\n".join(browser.errors(url)))
     print("the tab ends with the numbers of summary.csv, and the hostile name runs no script")
@@ -143,13 +148,19 @@ def check_legend(browser: Browser, url: str, screenshots: pathlib.Path | None) -
 
     for is_offline, status in ((True, "DISCONNECTED"), (False, "RUNNING")):
         browser.call(
-            "Network.emulateNetworkConditions", offline=is_offline, latency=0, downloadThroughput=-1, uploadThroughput=-1
+            "Network.emulateNetworkConditions",
+            offline=is_offline,
+            latency=0,
+            downloadThroughput=-1,
+            uploadThroughput=-1,
         )
         wait_for_text(browser, "#status", status)
         time.sleep(2)
 
     browser.wait_until(f"!{is_drawn('s2')} && {is_drawn('s0')}")
-    expect(browser.evaluate("document.activeElement === clicked && clicked.matches('button')"), "the focus moved")
+    expect(
+        browser.evaluate("document.activeElement === clicked && clicked.matches('button')"), "the focus moved"
+    )
     expect(selected and browser.evaluate("getSelection().toString()") == selected, "the selection is gone")
     print("a click, the focus and selected text survive updates and two seconds offline")
 
