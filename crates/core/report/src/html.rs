@@ -1,7 +1,7 @@
 //! Renders a layout as a self-contained HTML page, which is both the saved report and the live view.
 //!
 //! All text is escaped, and the content security policy allows only our own script. That script adds tooltips
-//! and legend toggles, and [unpacks](packed) what would make the file large. The overview needs none of that.
+//! and legend toggles, and unpacks what would make the file large. The overview needs none of that.
 
 mod charts;
 mod choices;
