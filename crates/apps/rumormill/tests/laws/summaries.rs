@@ -130,9 +130,15 @@ fn agrees_with_its_runs(scenario: &Scenario) -> TestCaseResult {
 }
 
 fn keeps_warnings(outcome: &Outcome, row: &Row, runs: &[&RunEntry]) -> TestCaseResult {
+    // Drift is judged from all the runs of a row together, so a summary adds it to all of them or to none.
+    let row_drifts = runs.iter().all(|run| run.warns("drift"));
     for &run in runs {
         let saved = outcome.result(run);
-        prop_assert_eq!(warnings(run), warnings(&saved));
+        let mut expected = warnings(&saved);
+        if row_drifts {
+            expected.insert("drift");
+        }
+        prop_assert_eq!(warnings(run), expected);
         prop_assert!(
             run.metrics.iter().all(|(metric, value)| saved.metrics.number(metric) == Some(value.number))
         );
