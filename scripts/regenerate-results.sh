@@ -305,7 +305,7 @@ hosts_versus() {
 # on_test_hosts ARGUMENT...: runs $program as the coordinator of four temporary hosts.
 on_test_hosts() {
     # shellcheck disable=SC2016
-    .ci/checks/hosts.sh run 4 sh -c 'exec "$@" --hosts "$HOSTS" --ssh-config "$SSH_CONFIG"' sh "$program" "$@"
+    .ci/checks/fleet/hosts.sh run 4 sh -c 'exec "$@" --hosts "$HOSTS" --ssh-config "$SSH_CONFIG"' sh "$program" "$@"
 }
 
 # Real nodes have separate results, so a change to the model only needs the quick simulated runs.

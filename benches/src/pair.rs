@@ -71,7 +71,7 @@ impl NodePair {
         }
 
         pair.exchange();
-        while pair.nodes.iter().any(|node| node.open_connections() == 0) {
+        while pair.nodes.iter().any(|node| node.pool_counts().up == 0) {
             assert!(pair.now < Time::ZERO + IDLE_TIMEOUT, "the nodes connect");
             pair.run_for(WRITE_INTERVAL);
         }

@@ -1,39 +1,21 @@
 //! Decides whether the new result is worse than the old one.
 
+mod wording;
+
 use itertools::Itertools;
-use rumormill_results::{Metric, Report, Status, Threshold, ThresholdResult, metric::RegressionRule};
+use rumormill_results::{Invocation, Report, Status, ThresholdResult, metric::RegressionRule};
 use rumormill_scenario::Protocols;
 
 use crate::{
     ComparedMetric, ComparedPoint, Conclusion, Diff, Failures, Finding, InvalidResults, ReadRecording,
-    SettingDifferences, Sides, comparable, failures::Outcomes, method, regression, report, thresholds,
+    SettingDifferences, Sides, comparable,
+    criteria::Criteria,
+    failures::Outcomes,
+    method, regression,
+    report::{self, find_row},
+    sides::row_name,
+    thresholds,
 };
-
-/// The user's definition of a regression.
-#[derive(Clone, Debug, Default)]
-pub struct Criteria {
-    /// The tolerance, relative to the old value. The default is 0.05.
-    pub min_effect: Option<f64>,
-    /// Thresholds, each of which replaces the default regression rule for its metric.
-    pub thresholds: Vec<Threshold>,
-    /// The metrics to evaluate. If empty, the default set is used.
-    pub only: Vec<Metric>,
-}
-
-impl Criteria {
-    const fn is_explicit(&self) -> bool {
-        !self.thresholds.is_empty() || !self.only.is_empty()
-    }
-
-    /// The thresholds that select a row.
-    pub(crate) fn thresholds_of<'a>(
-        &'a self,
-        point: &ComparedPoint,
-        variant: &str,
-    ) -> impl Iterator<Item = &'a Threshold> {
-        self.thresholds.iter().filter(move |threshold| point.point.is_selected(variant, threshold.selector()))
-    }
-}
 
 /// A comparison of two `run` or `compare` results.
 #[derive(Clone, Debug)]
@@ -155,4 +137,36 @@ fn node_kinds(points: &[ComparedPoint]) -> String {
         run.details.strategy.as_ref().map_or(run.labels.protocol.as_str(), |strategy| &strategy.name)
     });
     kinds.sorted().dedup().join(", ")
+}
+
+impl Comparison {
+    /// The summary of both sides, with the outcome of the comparison.
+    pub fn report(&self, invocation: Invocation) -> Report {
+        let mut report = self.both_sides.clone();
+        let summary = &mut report.summary;
+        summary.invocation = invocation;
+        summary.status = self.status;
+        summary.thresholds.clone_from(&self.thresholds);
+
+        for point in &self.sides.new {
+            for variant in point.variant_names() {
+                let name = row_name(&point.name, variant);
+                let checks = self
+                    .thresholds
+                    .iter()
+                    .flat_map(|result| &result.checks)
+                    .filter(|check| check.row == name);
+                if let Some(row) = find_row(summary, "new", point, variant) {
+                    summary.rows[row].status = checks
+                        .filter(|check| check.undecided.is_none())
+                        .map(|check| Status::from_passed(check.passed))
+                        .max()
+                        .unwrap_or_default();
+                }
+            }
+        }
+
+        summary.conclusion = Some(self.outcome(summary).0);
+        report
+    }
 }

@@ -1,7 +1,7 @@
 //! Words the largest changes in the table of a comparison that doesn't fail.
 
 use itertools::Itertools;
-use rumormill_results::{Summary, format::percent, metric, text::capitalize};
+use rumormill_results::{Summary, metric, text::capitalize, units::short_percent};
 
 use crate::{ComparedMetric, Comparison, Finding, Sides};
 
@@ -31,7 +31,7 @@ impl Comparison {
             let is_quiet =
                 |finding| matches!(finding, Finding::Same | Finding::Small | Finding::NotSignificant);
             return if judged.all(|row| is_quiet(row.finding)) {
-                let tolerance = percent(self.diff.min_effect);
+                let tolerance = short_percent(self.diff.min_effect);
                 format!(
                     "No checked metric changes significantly by more than {tolerance} from {old} to {new}"
                 )

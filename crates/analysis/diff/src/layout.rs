@@ -10,9 +10,8 @@ use rumormill_report::{
 };
 use rumormill_results::{
     Report, Row, Summary, Undecided,
-    format::NO_VALUE,
     metric::{self, AcrossSeeds},
-    units,
+    units::{self, NO_VALUE},
 };
 
 use crate::{

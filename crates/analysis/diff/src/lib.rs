@@ -9,6 +9,7 @@ mod comparable;
 mod comparison;
 mod conclusion;
 mod contrast;
+mod criteria;
 mod diff;
 mod failures;
 mod layout;
@@ -21,8 +22,9 @@ mod thresholds;
 
 pub use across::split_by_setting;
 pub use comparable::{InvalidResults, SettingDifferences};
-pub use comparison::{Comparison, Criteria};
+pub use comparison::Comparison;
 pub use conclusion::Conclusion;
+pub use criteria::Criteria;
 pub use diff::{ComparedMetric, Diff, Finding, UnmatchedMetric};
 pub use failures::Failures;
 pub use load::{LoadComparison, LoadDiff, RateChange};

@@ -9,10 +9,9 @@ use rumormill_report::{
 };
 use rumormill_results::{
     Check, LimitCause, LoadResult, Metric, Run, Summary, Threshold, ThresholdResult, Value, Warning,
-    format::{NO_VALUE, pluralize, time, write_rate},
     metric::{self, RegressionRule},
     text::list,
-    units,
+    units::{self, NO_VALUE, pluralize, time, write_rate},
 };
 use rumormill_scenario::Protocols;
 use serde::Serialize;

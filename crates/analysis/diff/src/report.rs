@@ -2,9 +2,9 @@
 
 use std::path::Path;
 
-use rumormill_results::{Invocation, Metric, Report, Run, Status, Summary, SummaryBuilder, SummaryKind};
+use rumormill_results::{Invocation, Metric, Report, Run, Summary, SummaryBuilder, SummaryKind};
 
-use crate::{ComparedPoint, Comparison, SavedRun, Sides, method, sides::row_name};
+use crate::{ComparedPoint, SavedRun, Sides, method};
 
 /// Adds the histograms and the time series in a directory to its run.
 pub type ReadRecording<'a> = &'a dyn Fn(&mut Run, &Path);
@@ -52,38 +52,6 @@ pub(crate) fn collect(
 pub(crate) fn find_row(summary: &Summary, side: &str, point: &ComparedPoint, variant: &str) -> Option<usize> {
     let name = side_name(side, point, variant);
     summary.rows.iter().position(|row| row.variant == name && row.point == point.point)
-}
-
-impl Comparison {
-    /// The summary of both sides, with the outcome of the comparison.
-    pub fn report(&self, invocation: Invocation) -> Report {
-        let mut report = self.both_sides.clone();
-        let summary = &mut report.summary;
-        summary.invocation = invocation;
-        summary.status = self.status;
-        summary.thresholds.clone_from(&self.thresholds);
-
-        for point in &self.sides.new {
-            for variant in point.variant_names() {
-                let name = row_name(&point.name, variant);
-                let checks = self
-                    .thresholds
-                    .iter()
-                    .flat_map(|result| &result.checks)
-                    .filter(|check| check.row == name);
-                if let Some(row) = find_row(summary, "new", point, variant) {
-                    summary.rows[row].status = checks
-                        .filter(|check| check.undecided.is_none())
-                        .map(|check| Status::from_passed(check.passed))
-                        .max()
-                        .unwrap_or_default();
-                }
-            }
-        }
-
-        summary.conclusion = Some(self.outcome(summary).0);
-        report
-    }
 }
 
 /// The name of a variant in the summary.

@@ -7,6 +7,7 @@
 mod bits;
 mod clocks;
 mod population;
+mod repetition;
 mod rules;
 mod settings;
 mod targets;

@@ -40,19 +40,14 @@ pub(crate) struct TrialRunner<'a> {
 }
 
 /// Why a search stopped. Incomplete batches are never evaluated, so timing can't affect its decisions.
-#[derive(Debug)]
+#[derive(Debug, derive_more::From)]
 pub(crate) enum StopReason {
     /// The budget ran out or the user interrupted the search.
     OutOfTimeOrInterrupted,
     /// A run has hung twice at the same virtual time. Each further hang would cost minutes.
     Hang(RunId),
+    #[from]
     Failed(Error),
-}
-
-impl From<Error> for StopReason {
-    fn from(error: Error) -> Self {
-        Self::Failed(error)
-    }
 }
 
 /// The purpose of a set of runs. Each purpose has its own seeds to avoid selection bias: the runs that picked

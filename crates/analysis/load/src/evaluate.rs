@@ -5,8 +5,8 @@ use std::fmt;
 use itertools::Itertools;
 use rumormill_protocol::SubjectKind;
 use rumormill_results::{
-    FleetResult, LoadStep, Metric, Run, StepPurpose, Threshold, Unit, Value, format::writes_per_second,
-    metric, units,
+    FleetResult, LoadStep, Metric, Run, StepPurpose, Threshold, Unit, Value, metric,
+    units::{self, writes_per_second},
 };
 
 use crate::search::NextStep;

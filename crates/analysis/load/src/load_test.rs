@@ -2,7 +2,7 @@
 
 use rumormill_coordinator::{Registry, Variant};
 use rumormill_protocol::{Error, Features};
-use rumormill_results::{GrowingState, MetricGroup, Origin, Threshold, format::write_rate, metric};
+use rumormill_results::{GrowingState, MetricGroup, Origin, Threshold, metric, units::write_rate};
 use rumormill_scenario::{MAX_WRITES_PER_SECOND, Setting, changed_settings, key, without_secrets};
 
 use crate::{light_load::limits_convergence, plan::changes_cluster, search::MIN_RATE, state};

@@ -3,10 +3,8 @@
 use rumormill_coordinator::{Registry, Variant};
 use rumormill_protocol::{Error, ErrorKind};
 use rumormill_results::{
-    Invocation, LoadStep, Report, Run, Statistic, StepPurpose, Summary, SummaryBuilder, Unit,
-    format::pluralize,
-    format::{write_rate, writes_per_second},
-    metric,
+    Invocation, LoadStep, Report, Run, Statistic, StepPurpose, Summary, SummaryBuilder, Unit, metric,
+    units::{pluralize, write_rate, writes_per_second},
 };
 use rumormill_sweep::{Destination, Draft, Outcome, SweepProgress};
 

@@ -1,6 +1,7 @@
 //! Selects and configures each variant's backend from the command-line options.
 
 pub(crate) mod fleet;
+pub(crate) mod options;
 
 #[cfg(all(feature = "programs", target_os = "linux"))]
 pub(crate) mod programs;
@@ -19,10 +20,8 @@ use rumormill_protocol::Error;
 use rumormill_scenario::{BackendKind, Case, MAX_REAL_FULL_STATE_NODES, ScenarioBuilder, key};
 use rumormill_sim::Sim;
 
-use crate::{
-    options::BackendOptions,
-    terminal::{log, output},
-};
+use self::options::BackendOptions;
+use crate::terminal::{log, output};
 
 /// Creates the scenario's backend, for any protocol other than an external program.
 pub(crate) fn create(

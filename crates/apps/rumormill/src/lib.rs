@@ -42,6 +42,7 @@ mod junit;
 #[cfg(test)]
 mod limits;
 mod monitor;
+pub(crate) mod option_values;
 mod options;
 mod plot;
 mod results;

@@ -2,10 +2,11 @@
 
 use std::{
     path::{Path, PathBuf},
-    sync::{Mutex, Weak},
+    sync::Weak,
     time::Duration,
 };
 
+use parking_lot::Mutex;
 use rumormill_coordinator::{Interrupted, LiveRun, LiveStatus, Phase, Progress, Variant};
 use rumormill_protocol::Error;
 use rumormill_results::Summary;

@@ -6,7 +6,7 @@ use rumormill_coordinator::{Progress, Registry, Variant, comparison};
 use rumormill_protocol::Error;
 use rumormill_report::{Detail, HTML, Layout, export, html};
 use rumormill_results::{
-    MetricGroup, RatioVariants, Summary, SummaryKind, Threshold, code, format::pluralize,
+    MetricGroup, RatioVariants, Summary, SummaryKind, Threshold, code, units::pluralize,
 };
 use rumormill_scenario::{Case, ScenarioBuilder};
 use rumormill_sweep::{Destination, Outcome, Plan};

@@ -4,7 +4,7 @@ mod dashboard;
 mod metrics;
 
 use std::{
-    sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc},
+    sync::{Arc, mpsc},
     time::{Duration, Instant},
 };
 
@@ -16,12 +16,13 @@ use axum::{
     routing::get,
 };
 use clap::Args;
+use parking_lot::Mutex;
 use rumormill_coordinator::Variant;
 use rumormill_protocol::Error;
 use tokio::{sync::watch, time::timeout};
 
 pub(crate) use self::dashboard::Dashboard;
-use crate::{options::values, server::Server, terminal::output};
+use crate::{option_values, server::Server, terminal::output};
 
 const UPDATE_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -44,7 +45,7 @@ pub(crate) struct WatchOption {
         num_args = 0..=1,
         require_equals = true,
         default_missing_value = "0",
-        value_parser = values::port
+        value_parser = option_values::port
     )]
     pub(crate) watch: Option<u16>,
 }
@@ -100,13 +101,13 @@ impl WatchServer {
         self.site.final_report.send_replace(Some(report));
 
         // A tab may be between two requests, or briefly offline.
-        let silence = lock(&self.site.requested_at).map_or(BROWSER_TIMEOUT, |at| at.elapsed());
+        let silence = self.site.requested_at.lock().map_or(BROWSER_TIMEOUT, |at| at.elapsed());
         let _ = self.delivered.recv_timeout(BROWSER_TIMEOUT.saturating_sub(silence));
     }
 }
 
 async fn page(State(site): State<Arc<Site>>) -> impl IntoResponse {
-    *lock(&site.requested_at) = Some(Instant::now());
+    *site.requested_at.lock() = Some(Instant::now());
     let final_report = site.final_report.borrow().clone();
     if final_report.is_some() {
         // The channel is only full if another tab came first.
@@ -125,8 +126,4 @@ async fn update(site: State<Arc<Site>>) -> impl IntoResponse {
 
 async fn metrics(State(site): State<Arc<Site>>) -> impl IntoResponse {
     ([(header::CONTENT_TYPE, metrics::CONTENT_TYPE)], site.dashboard.metrics())
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -1,17 +1,13 @@
 //! The durable state: the cluster key, and a data directory with the node's generation and its own keys.
 
 use std::{
-    fs::{self, File},
+    fs::{self, File, TryLockError},
     io::{self, ErrorKind, Read, Write},
     path::{self, Path, PathBuf},
 };
 
 use rumormill_net::tls::real::ClusterKey;
 use rumormill_node::{Dictionary, MemberState};
-use rustix::{
-    fs::{FlockOperation, flock},
-    io::Errno,
-};
 use tempfile::NamedTempFile;
 
 use crate::{
@@ -38,7 +34,7 @@ impl DataDir {
         let failed = || Error::failed_to(format!("open data directory {}", path.display()));
         let lock = fs::create_dir_all(path).and_then(|()| File::open(path)).map_err(failed())?;
 
-        match flock(&lock, FlockOperation::NonBlockingLockExclusive) {
+        match lock.try_lock() {
             Ok(()) => Ok(Self {
                 id,
                 generation_file: path.join(format!("node-{id}.generation")),
@@ -46,8 +42,8 @@ impl DataDir {
                 stored: None,
                 _lock: lock,
             }),
-            Err(Errno::WOULDBLOCK) => Err(Error::Locked(path.to_owned())),
-            Err(error) => Err(failed()(error.into())),
+            Err(TryLockError::WouldBlock) => Err(Error::Locked(path.to_owned())),
+            Err(TryLockError::Error(error)) => Err(failed()(error)),
         }
     }
 

@@ -20,14 +20,12 @@ use crate::{
     spawn,
 };
 
-mod address;
 mod hosting;
 mod packet_round;
 mod probes;
 mod running;
 mod server;
 
-pub use address::Interface;
 pub use hosting::LocalNodeHost;
 
 use rumormill_net::tls::real::Authority;

@@ -10,7 +10,7 @@ use rumormill_coordinator::{
 };
 use rumormill_local::{Capacity, HostCapacityCheck, SpareSockets, check_processes, threads};
 use rumormill_protocol::{Error, ErrorKind};
-use rumormill_results::{Run, format, units};
+use rumormill_results::{Run, units};
 use rumormill_scenario::Case;
 
 use crate::{
@@ -88,8 +88,8 @@ impl Fleet {
         }
         if !may_overload && case.peak_writes_per_second() > recordable {
             // Rounding must not name a rate that is refused too.
-            let rate = format::writes_per_second(0.995 * recordable);
-            let agents = format::pluralize(self.launcher.agents() as u64, "agent", "agents");
+            let rate = units::writes_per_second(0.995 * recordable);
+            let agents = units::pluralize(self.launcher.agents() as u64, "agent", "agents");
             return Err(Error::input(format!(
                 "the coordinator can record at most about {rate} for {name} with {nodes} nodes on {agents}"
             ))

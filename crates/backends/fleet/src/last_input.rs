@@ -2,11 +2,11 @@
 
 use std::{
     io::{self, Read},
-    sync::{Arc, Mutex},
+    sync::Arc,
     time::{Duration, Instant},
 };
 
-use crate::lock;
+use parking_lot::Mutex;
 
 /// The time at which the other end of a connection last sent something.
 #[derive(Clone, Debug)]
@@ -19,7 +19,7 @@ impl LastInput {
 
     /// How long the other end has been silent.
     pub(crate) fn silence(&self) -> Duration {
-        lock(&self.0).elapsed()
+        self.0.lock().elapsed()
     }
 
     /// Wraps `stream` so that every read counts as activity, even in the middle of a message.
@@ -37,7 +37,7 @@ pub(crate) struct WatchedStream<R> {
 impl<R: Read> Read for WatchedStream<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let length = self.stream.read(buffer)?;
-        *lock(&self.last_input.0) = Instant::now();
+        *self.last_input.0.lock() = Instant::now();
         Ok(length)
     }
 }

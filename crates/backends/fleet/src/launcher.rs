@@ -3,9 +3,7 @@
 //! An agent is a process that runs some of the nodes on behalf of the coordinator, which controls the run.
 
 use std::{
-    env,
-    fmt::{self, Display, Formatter},
-    io,
+    env, io,
     os::unix::process::CommandExt,
     path::PathBuf,
     process::{Command, Stdio},
@@ -153,7 +151,8 @@ fn srun(agent: &[&str], number: usize, has_job: bool, options: &[String]) -> Age
 }
 
 /// A command that starts one agent. `Display` formats it as a shell command line.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, derive_more::Display)]
+#[display("{}", line(words.iter().map(String::as_str)))]
 pub(crate) struct AgentCommand {
     /// Name of the agent's host for messages.
     pub(crate) name: String,
@@ -195,12 +194,6 @@ fn cannot_start(program: &str, error: &io::Error) -> Error {
         _ => None,
     };
     Error::system(format!("cannot start `{program}`"), error).with_hints(hint)
-}
-
-impl Display for AgentCommand {
-    fn fmt(&self, out: &mut Formatter<'_>) -> fmt::Result {
-        out.write_str(&line(self.words.iter().map(String::as_str)))
-    }
 }
 
 /// Creates a command line for a shell.

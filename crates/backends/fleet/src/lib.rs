@@ -11,13 +11,13 @@
 
 use std::{
     hash::{BuildHasher, RandomState},
-    sync::{Mutex, MutexGuard, PoisonError},
     thread,
 };
 
 use itertools::Itertools;
 use rumormill_protocol::Error;
 
+pub(crate) mod address;
 mod agent;
 mod backend;
 mod clock;
@@ -33,7 +33,8 @@ mod message;
 mod pipe;
 mod upload;
 
-pub use agent::{AgentOptions, Interface, LaunchParams, LocalNodeHost, NodeHost, serve};
+pub use address::Interface;
+pub use agent::{AgentOptions, LaunchParams, LocalNodeHost, NodeHost, serve};
 pub use backend::{Fleet, Processes};
 pub use cluster::{FleetCluster, FleetSpec};
 pub use encoding::encode_report;
@@ -59,11 +60,6 @@ fn join_errors(errors: impl IntoIterator<Item = Error>) -> Error {
     let (messages, hints): (Vec<_>, Vec<_>) =
         errors.into_iter().map(|error| (error.message, error.hints)).unzip();
     Error::failed(messages.join("; ")).with_hints(hints.concat().into_iter().unique().collect_vec())
-}
-
-/// Ignores poisoning, which only means that a thread panicked. The data stays valid.
-pub(crate) fn lock<T>(guarded: &Mutex<T>) -> MutexGuard<'_, T> {
-    guarded.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]

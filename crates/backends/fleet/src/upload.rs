@@ -11,15 +11,16 @@ use std::{
     fs::{self, File},
     io::{self, BufRead, Read, Write},
     path::PathBuf,
-    sync::{Arc, Condvar, Mutex, PoisonError},
+    sync::Arc,
 };
 
 use flate2::{Compression, read::GzEncoder};
+use parking_lot::{Condvar, Mutex};
 use ring::digest::{Context, SHA256};
 use rumormill_protocol::Error;
 use tracing::info;
 
-use crate::{frame, lock};
+use crate::frame;
 
 const SCRIPT: &str = include_str!("upload.sh");
 
@@ -62,7 +63,7 @@ struct UploadPermit<'a>(&'a OwnExecutable);
 
 impl Drop for UploadPermit<'_> {
     fn drop(&mut self) {
-        *lock(&self.0.copies) -= 1;
+        *self.0.copies.lock() -= 1;
         self.0.copy_ended.notify_one();
     }
 }
@@ -165,7 +166,7 @@ impl OwnExecutable {
 
     /// Returns the executable compressed for `unpacker`.
     fn packed_for(&self, unpacker: &str) -> io::Result<Arc<[u8]>> {
-        let mut known = lock(&self.packed);
+        let mut known = self.packed.lock();
         if let Some(packed) = known.get(unpacker) {
             return Ok(Arc::clone(packed));
         }
@@ -186,9 +187,9 @@ impl OwnExecutable {
     }
 
     fn acquire_permit(&self) -> UploadPermit<'_> {
-        let copies =
-            self.copy_ended.wait_while(lock(&self.copies), |copies| *copies >= MAX_CONCURRENT_UPLOADS);
-        *copies.unwrap_or_else(PoisonError::into_inner) += 1;
+        let mut copies = self.copies.lock();
+        self.copy_ended.wait_while(&mut copies, |copies| *copies >= MAX_CONCURRENT_UPLOADS);
+        *copies += 1;
         UploadPermit(self)
     }
 }

@@ -2,16 +2,25 @@
 //!
 //! "Real" nodes use actual UDP sockets, as opposed to the simulator's network.
 
+mod estimate;
+mod host;
+mod packet_cost;
+mod shortfall;
+#[cfg(test)]
+mod testing;
+
 use rumormill_coordinator::{
     ResourceNeeds, Resources, Variant, check_memory, describe_size, memory_bytes, usable_cores,
 };
 use rumormill_protocol::{Error, Footprint, IpVersion};
-use rumormill_recorder::{BUSY_SATURATED_FRACTION, BUSY_WARNING_FRACTION};
-use rumormill_results::format::pluralize;
-use rumormill_results::units;
+use rumormill_recorder::BUSY_WARNING_FRACTION;
+use rumormill_results::units::{self, pluralize};
 use rumormill_scenario::Case;
 
-use crate::{estimate, packet_cost::PacketCost, socket::addresses};
+use self::{packet_cost::PacketCost, shortfall::Shortfall};
+use crate::io::addresses;
+
+pub use self::host::HostCapacityCheck;
 
 /// Checks a cluster's resource requirements against this machine.
 #[derive(Clone, Copy, Debug)]
@@ -65,15 +74,17 @@ impl Capacity {
         machine: &Resources,
         cost: Option<PacketCost>,
     ) -> Result<(), Error> {
-        check_descriptors(case, self.processes, machine)?;
-        check_addresses(case, machine)?;
-        if self.force {
-            return Ok(());
-        }
-
-        check_memory(case, footprint, self.processes, machine.usable_memory_bytes())?;
-        cost.and_then(|cost| estimate::required_cores(case, footprint, cost))
-            .map_or(Ok(()), |needed| check_cores(case, needed, machine))
+        let fit = match self.shortfall(case, footprint, 1, machine, cost) {
+            None => Ok(()),
+            Some(Shortfall::Descriptors { needed, limit }) => {
+                return Err(descriptors_error(case, self.processes, needed, limit));
+            }
+            Some(Shortfall::Memory { .. }) => {
+                check_memory(case, footprint, self.processes, machine.usable_memory_bytes())
+            }
+            Some(Shortfall::Cores { needed }) => Err(cores_error(case, needed, machine)),
+        };
+        check_addresses(case, machine).and(fit)
     }
 }
 
@@ -91,10 +102,7 @@ pub fn check_processes(processes: usize, nodes: usize) -> Result<(), Error> {
     .hint("use more nodes or fewer processes"))
 }
 
-fn check_descriptors(case: &Case, processes: usize, machine: &Resources) -> Result<(), Error> {
-    let needed = estimate::descriptors(case, processes, machine.cores / processes as f64);
-    let Some(limit) = machine.descriptors.filter(|&limit| limit < needed) else { return Ok(()) };
-
+fn descriptors_error(case: &Case, processes: usize, needed: u64, limit: u64) -> Error {
     let nodes = case.total_nodes() as u64;
     let overhead = needed - nodes.div_ceil(processes as u64);
     let nodes_per_process = limit.saturating_sub(overhead);
@@ -116,8 +124,7 @@ fn check_descriptors(case: &Case, processes: usize, machine: &Resources) -> Resu
         units::count(limit),
         units::count(fits)
     );
-    Err(Error::input(problem)
-        .hint(format!("{spread}raise this shell's limit with `{fix}`, or use `--on sim`")))
+    Error::input(problem).hint(format!("{spread}raise this shell's limit with `{fix}`, or use `--on sim`"))
 }
 
 /// Checks that every node can get a port of the configured IP version. IPv4 is always available.
@@ -144,18 +151,15 @@ fn check_addresses(case: &Case, machine: &Resources) -> Result<(), Error> {
     ))
 }
 
-fn check_cores(case: &Case, needed: f64, machine: &Resources) -> Result<(), Error> {
-    if needed <= machine.cores * BUSY_SATURATED_FRACTION {
-        return Ok(());
-    }
-    Err(Error::input(format!(
+fn cores_error(case: &Case, needed: f64, machine: &Resources) -> Error {
+    Error::input(format!(
         "{}, which needs about {} cores in real time, but this machine has {}",
         describe_size(case),
         units::count(cores_with_headroom(needed)),
         machine.cores,
     ))
     .hint("use fewer nodes, a lower `--rate` or less state, or pass `--force` to run anyway")
-    .hint("`--on sim` and the stepped clock work on any number of cores"))
+    .hint("`--on sim` and the stepped clock work on any number of cores")
 }
 
 /// The number of cores on which a load of `busy_cores` leaves enough headroom for bursts.
@@ -166,7 +170,7 @@ pub fn cores_with_headroom(busy_cores: f64) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::{SLOW_MACHINE, footprint, scenario};
+    use crate::capacity::testing::{SLOW_MACHINE, footprint, scenario};
 
     fn machine() -> Resources {
         Resources {

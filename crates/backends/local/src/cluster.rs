@@ -25,16 +25,12 @@ use rumormill_results::{Histogram, MachineUsage, Optimization};
 use rumormill_scenario::Clock;
 
 use crate::{
-    bound_sockets::BoundSockets,
-    kernel::{KernelCounterReader, ledger},
-    node::LocalNode,
-    packet_counter::PacketCounter,
-    query::Fold,
-    real_time::RealTimeShards,
-    shards::{ClusterContext, NodeLocation, ShardCounters, ShardRequest, Shards, shard_panicked},
-    socket::BufferSizes,
+    io::{BoundSockets, BufferSizes, KernelCounterReader, PacketCounter, kernel::ledger},
+    shards::{
+        ClusterContext, Fold, LocalNode, NodeLocation, RealTimeShards, ShardCounters, ShardRequest, Shards,
+        SteppedShards, shard_panicked,
+    },
     spec::LocalSpec,
-    stepped::SteppedShards,
 };
 
 /// A cluster of nodes in this process, each with its own UDP socket, QUIC endpoint and certificate. Nodes are
@@ -307,10 +303,7 @@ impl Cluster for LocalCluster {
                 progress_samples.push((snapshot.sample_progress(), snapshot.traffic_counters.totals()));
             })?;
 
-        let mut sent = TrafficCounters::default();
-        for (shard_sent, _) in &responses {
-            sent.add(shard_sent);
-        }
+        let sent = responses.iter().map(|(sent, _)| sent).sum();
         let by_shard = responses.into_iter().map(|(_, progress_samples)| progress_samples).collect();
         let (nodes, sent_by_node) = in_node_order(by_shard).into_iter().unzip();
 

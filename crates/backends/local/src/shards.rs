@@ -2,6 +2,13 @@
 //!
 //! A shard is a thread and the subset of nodes that it runs.
 
+mod node;
+mod query;
+mod real_time;
+mod state;
+mod stepped;
+mod wakeups;
+
 use std::{
     sync::{Arc, mpsc::SyncSender},
     time::Duration,
@@ -12,14 +19,13 @@ use rumormill_net::{Egress, NetworkConfig, PacketLog, QuicTemplate};
 use rumormill_protocol::{Error, NodeId, RandomStream, Time, derive_seed};
 use rumormill_results::Histogram;
 
+use self::query::NodeQuery;
 use crate::{
     BootGoal,
-    batch::NodeSocket,
-    node::LocalNode,
-    packet_counter::PacketCounter,
-    port::{NetworkPort, NodeIdsByAddress, ReceiveMode},
-    query::NodeQuery,
+    io::{NetworkPort, NodeIdsByAddress, NodeSocket, PacketCounter, ReceiveMode},
 };
+
+pub(crate) use self::{node::LocalNode, query::Fold, real_time::RealTimeShards, stepped::SteppedShards};
 
 /// The threads that run a cluster's nodes, and the clock that they share.
 pub(crate) trait Shards: Send {
@@ -63,7 +69,7 @@ pub(crate) struct ShardCounters {
     pub(crate) missing_packets: u64,
     /// Bytes still in the network model. Stepped clock only.
     pub(crate) in_flight_wire_bytes: u64,
-    /// Bytes added to the [`ledger`](crate::kernel::ledger). Stepped clock only.
+    /// Bytes added to the [`ledger`](crate::io::kernel::ledger). Stepped clock only.
     pub(crate) ledger_bytes: u64,
 }
 

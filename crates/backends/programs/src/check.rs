@@ -39,15 +39,11 @@ pub struct CheckReport {
 }
 
 /// Why a check stopped early.
+#[derive(derive_more::From)]
 enum CheckError {
     Failed(String),
+    #[from]
     Cluster(Error),
-}
-
-impl From<Error> for CheckError {
-    fn from(error: Error) -> Self {
-        Self::Cluster(error)
-    }
 }
 
 /// Starts three nodes and has one of them write, leave, restart, crash and restart again, stopping at the

@@ -19,6 +19,7 @@ use std::{
 use itertools::Itertools;
 use rumormill_coordinator::INITIAL_WRITE;
 use rumormill_protocol::{Dot, Event, Key, NodeId, RejectReason, Time};
+use smart_default::SmartDefault;
 use tracing::debug;
 
 use crate::{
@@ -83,7 +84,9 @@ impl RunContext {
 }
 
 /// One generation of a node.
+#[derive(SmartDefault)]
 pub(crate) struct ProgramNode {
+    #[default(NodeId(0))]
     pub(crate) id: NodeId,
     pub(crate) generation: u32,
     pub(crate) process: Option<Process>,
@@ -107,28 +110,13 @@ pub(crate) struct ProgramNode {
     requested_writes: BTreeMap<u64, u64>,
     write_queue: WriteQueue,
     known_writes: BTreeSet<Dot>,
+    #[default(MemberView::new(NodeId(0), 0))]
     pub(crate) view: MemberView,
 }
 
 impl ProgramNode {
     pub(crate) fn new(id: NodeId, nodes: usize) -> Self {
-        Self {
-            id,
-            generation: 0,
-            process: None,
-            is_ready: false,
-            is_leaving: false,
-            restarted_at: None,
-            has_ended: false,
-            peers: Vec::new(),
-            write_count: 0,
-            version: 0,
-            value_bytes: BTreeMap::new(),
-            requested_writes: BTreeMap::new(),
-            write_queue: WriteQueue::new(),
-            known_writes: BTreeSet::new(),
-            view: MemberView::new(id, nodes),
-        }
+        Self { id, view: MemberView::new(id, nodes), ..Self::default() }
     }
 
     pub(crate) fn next_generation(&self, nodes: usize) -> Self {
@@ -421,12 +409,14 @@ struct WriteQueue {
     receiver: Option<Receiver<Queued>>,
 }
 
-impl WriteQueue {
-    pub(crate) fn new() -> Self {
+impl Default for WriteQueue {
+    fn default() -> Self {
         let (sender, receiver) = channel();
         Self { sender: sender.into(), receiver: Some(receiver) }
     }
+}
 
+impl WriteQueue {
     pub(crate) fn push(&self, write: WriteTemplate, is_measured: bool) {
         let may_expire = is_measured && self.receiver.is_none();
         // The thread only ends with the queue.

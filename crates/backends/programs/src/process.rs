@@ -6,7 +6,7 @@ use std::{
     net::{Ipv4Addr, TcpStream},
     path::Path,
     process::{Child, Command, ExitStatus, Stdio},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
     time::Duration,
 };
 
@@ -18,6 +18,7 @@ use nix::{
     },
     unistd::Pid,
 };
+use parking_lot::Mutex;
 use tracing::{debug, trace};
 
 use crate::host::VirtualHost;
@@ -43,18 +44,14 @@ const TIMER_SLACK: Duration = Duration::from_millis(2);
 pub(crate) struct ProcessGroups(Arc<Mutex<BTreeSet<i32>>>);
 
 impl ProcessGroups {
-    fn lock(&self) -> MutexGuard<'_, BTreeSet<i32>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// The first process of each group.
     pub(crate) fn leaders(&self) -> Vec<i32> {
-        self.lock().iter().copied().collect()
+        self.0.lock().iter().copied().collect()
     }
 
     /// Kills all processes of these groups.
     pub(crate) fn kill(&self) {
-        for &group in self.lock().iter() {
+        for &group in self.0.lock().iter() {
             signal_group(group, Signal::SIGKILL);
         }
     }
@@ -87,7 +84,7 @@ impl Process {
         })?;
 
         debug!(node = host.name, pid = child.id(), "started");
-        groups.lock().insert(child.id().cast_signed());
+        groups.0.lock().insert(child.id().cast_signed());
         Ok((Self { child, groups: groups.clone() }, output))
     }
 
@@ -107,7 +104,7 @@ impl Drop for Process {
         let group = self.child.id().cast_signed();
         signal_group(group, Signal::SIGKILL);
         let _ = self.child.wait();
-        self.groups.lock().remove(&group);
+        self.groups.0.lock().remove(&group);
     }
 }
 

@@ -2,12 +2,9 @@
 //!
 //! A program is an unmodified third-party executable, such as Serf, that runs as a node.
 
-use std::{
-    path::PathBuf,
-    sync::{Arc, Mutex, PoisonError},
-    time::Duration,
-};
+use std::{path::PathBuf, sync::Arc, time::Duration};
 
+use parking_lot::Mutex;
 use rumormill_coordinator::Interrupted;
 use rumormill_net::NetworkConfig;
 use rumormill_results::Problem;
@@ -49,10 +46,10 @@ pub struct UnexpectedExits(Arc<Mutex<Vec<Problem>>>);
 impl UnexpectedExits {
     /// Returns one problem per exit, including the tail of the log.
     pub fn problems(&self) -> Vec<Problem> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.0.lock().clone()
     }
 
     pub(crate) fn add(&self, problem: Problem) {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).push(problem);
+        self.0.lock().push(problem);
     }
 }

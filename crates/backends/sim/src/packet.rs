@@ -74,3 +74,6 @@ pub(crate) struct UndeliveredFlight<P> {
     /// The flight, returned for retransmission.
     pub(crate) flight: P,
 }
+
+/// A TCP header with timestamps (32 bytes), minus a UDP header (8 bytes).
+pub(crate) const SEGMENT_OVERHEAD_BYTES: usize = 32 - 8;

@@ -12,7 +12,7 @@ use rumormill_scenario::{Boot, Case};
 
 use crate::{
     Action, Cluster, NodeProgress, ProgressSample, TimedEvent,
-    progress::Ticker,
+    progress::ticker::Ticker,
     stop::Abort,
     workload::{entries, past_writes, warm_entries},
 };

@@ -11,7 +11,7 @@ use rumormill_recorder::Recorder;
 use rumormill_scenario::{Case, FaultKind, PlannedFault};
 
 use crate::{
-    Action, faults::FaultInjector, progress::Ticker, schedule::Schedule, step::ScheduledStep,
+    Action, faults::FaultInjector, progress::ticker::Ticker, schedule::Schedule, step::ScheduledStep,
     workload::WrittenValues,
 };
 

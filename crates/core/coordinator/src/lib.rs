@@ -45,12 +45,13 @@ pub use memory_estimate::{check_memory, memory_bytes};
 pub use network::network;
 pub use pool::pool;
 pub use progress::{
-    IN_PROGRESS_LOGS_DIR, LiveStatus, LiveWrites, LoadLevel, MachineLoad, NoProgress, Progress,
+    IN_PROGRESS_LOGS_DIR, NoProgress, Progress,
     live_run::LiveRun,
+    status::{LiveStatus, LiveWrites, LoadLevel, MachineLoad},
 };
 pub use registry::{Registry, SpecialNodes};
 pub use remote::{MAX_OUTAGE, MeasurementSchedule, PacketCounts, RemoteCluster, SocketCounts};
-pub use runner::BootedCluster;
+pub use runner::booted::BootedCluster;
 pub use stable_cluster::Settling;
 pub use variant::{
     Variant,

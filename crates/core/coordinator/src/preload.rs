@@ -14,7 +14,7 @@ use rumormill_results::{Problem, Severity::Invalid, code, units};
 use rumormill_scenario::Case;
 
 use crate::{
-    Action, Cluster, TimedEvent, progress::Ticker, steady::run_idle, stop::Abort, workload::entries,
+    Action, Cluster, TimedEvent, progress::ticker::Ticker, steady::run_idle, stop::Abort, workload::entries,
 };
 
 /// A whole wave fits in one datagram, even with a protocol's overhead.

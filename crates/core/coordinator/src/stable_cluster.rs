@@ -8,7 +8,7 @@ use rumormill_results::Phase;
 use rumormill_scenario::Case;
 
 use crate::{
-    Cluster, TimedEvent, boot::boot, preload::preload, progress::Ticker, steady::wait_until_steady,
+    Cluster, TimedEvent, boot::boot, preload::preload, progress::ticker::Ticker, steady::wait_until_steady,
     stop::Abort,
 };
 

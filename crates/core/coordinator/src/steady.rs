@@ -5,7 +5,7 @@ use std::time::Duration;
 use rumormill_protocol::MessageCategory;
 use rumormill_scenario::Case;
 
-use crate::{Cluster, TimedEvent, progress::Ticker, stop::Abort};
+use crate::{Cluster, TimedEvent, progress::ticker::Ticker, stop::Abort};
 
 /// The shortest window for comparing traffic.
 const MIN_WINDOW: Duration = Duration::from_secs(1);

@@ -16,6 +16,7 @@ mod sample;
 mod slots;
 mod values;
 mod writers;
+mod written_values;
 
 use std::time::Duration;
 
@@ -26,8 +27,8 @@ pub(crate) use self::{
     initial::{entries, initial_keys, initial_version, warm_entries},
     keys::key,
     past::past_writes,
-    values::WrittenValues,
     writers::Writers,
+    written_values::WrittenValues,
 };
 use crate::step::ScheduledStep;
 

@@ -10,47 +10,40 @@
 //!
 //! Nodes authenticate each other through the [`tls`] module.
 
-mod accounting;
-mod action;
-mod clock;
-mod clock_rate;
-mod connection;
-mod consistency;
-mod directory;
-mod frame;
-mod lifecycle;
-mod links;
-mod name;
-mod network;
-mod packet_log;
-mod quic_node;
-mod table;
+mod model;
+mod node;
+mod pool;
+mod quic;
 pub mod tls;
 mod traffic_counters;
-mod transport;
-mod unsent;
-mod waiting;
 
-pub use action::Action;
-pub use clock_rate::{ClockRate, NodeClock};
-pub use consistency::{
-    StateHashes, StateQuery, StateReader, StateReport, StateSize, WriterStatus, write_hash,
-};
-pub use directory::{MAX_ADDRESSES, PeerAddresses};
-pub use frame::{FrameReader, FrameTooLarge, frame};
-pub use lifecycle::{
-    Generation, Inspection, Lifecycle, NodeGeneration, NodeProgress, NodeSnapshot, address_after_changes,
-};
-pub use links::{CloseReason, ConnectionPool, PoolAction};
-pub use name::{parse_server_name, server_name};
-pub use network::{
+pub use model::{
     Downlink, Egress, Impairment, LinkCapacity, MAX_PACKETS_IN_FLIGHT, NetworkConfig, PacketOutcome,
     PacketProtocol, Path, Uplink, Zones,
+    packet_log::{PacketLog, Transmission},
 };
-pub use packet_log::{PacketLog, Transmission};
-pub use quic_node::{Credentials, Identify, QuicNode, QuicTemplate, Transmit};
+pub use node::{
+    action::Action,
+    clock_rate::{ClockRate, NodeClock},
+    consistency::{StateHashes, StateQuery, StateReader, StateReport, StateSize, WriterStatus, write_hash},
+    lifecycle::{
+        Generation, Inspection, Lifecycle, NodeGeneration, NodeProgress, NodeSnapshot, address_after_changes,
+    },
+};
+pub use pool::{
+    CloseReason, ConnectionPool, PoolAction, PoolCounts,
+    directory::{MAX_ADDRESSES, PeerAddresses},
+};
+pub use quic::{
+    frame::{FrameReader, FrameTooLarge, frame},
+    node::{Identify, QuicNode, QuicTemplate, Transmit},
+    transport::{MAX_PACKET_BYTES, transport},
+};
+pub use tls::{
+    Credentials,
+    name::{parse_server_name, server_name},
+};
 pub use traffic_counters::{SentTotals, TrafficCounters};
-pub use transport::{MAX_PACKET_BYTES, transport};
 
 /// A packet's explicit congestion notification (ECN) codepoint.
 pub use quinn_proto::EcnCodepoint;

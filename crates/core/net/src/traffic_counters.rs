@@ -1,5 +1,7 @@
 //! Per-node traffic accounting.
 
+use std::iter::Sum;
+
 use rumormill_protocol::{Counter, IpVersion, MAX_ZONES, MessageCategory, MessageSizes, View};
 
 const CATEGORIES: usize = MessageCategory::ALL.len();
@@ -315,6 +317,14 @@ impl TrafficCounters {
         for (mine, theirs) in zones.iter_mut().zip(their_zones) {
             *mine = join(*mine, *theirs);
         }
+    }
+}
+
+impl<'a> Sum<&'a Self> for TrafficCounters {
+    fn sum<I: Iterator<Item = &'a Self>>(counters: I) -> Self {
+        let mut total = Self::default();
+        counters.for_each(|counters| total.add(counters));
+        total
     }
 }
 

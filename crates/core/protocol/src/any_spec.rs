@@ -1,22 +1,11 @@
 //! A type-erased [`ProtocolSpec`], for use in protocol registries.
 
-use std::{any::Any, marker::PhantomData, sync::Arc};
+use std::{marker::PhantomData, sync::Arc};
 
 use crate::{
-    ClusterShape, Configs, Declaration, Error, Footprint, MakeNode, PoolConfig, ProtocolSpec, Subject,
-    make_nodes,
+    Configs, Declaration, Error, Footprint, MakeNode, PoolConfig, ProtocolSpec, Subject,
+    cluster_shape::NodeSetup, make_nodes,
 };
-
-/// Everything a protocol needs to configure a node.
-#[derive(Clone, Debug)]
-pub struct NodeSetup {
-    /// The protocol's [`Settings`](ProtocolSpec::Settings).
-    pub settings: Arc<dyn Any + Send + Sync>,
-    /// The `[node]` keys that the scenario sets explicitly, with their unparsed values.
-    pub texts: Vec<(String, String)>,
-    /// The cluster that the node belongs to.
-    pub cluster: ClusterShape,
-}
 
 /// A dyn-compatible version of [`ProtocolSpec`], usually obtained from [`spec`].
 ///
@@ -60,7 +49,7 @@ pub fn spec<P: ProtocolSpec>() -> Arc<dyn AnySpec> {
 
 struct Typed<P>(PhantomData<fn() -> P>);
 
-fn settings<P: ProtocolSpec>(setup: &NodeSetup) -> &P::Settings {
+pub(crate) fn settings<P: ProtocolSpec>(setup: &NodeSetup) -> &P::Settings {
     setup.settings.downcast_ref().expect("the scenario was resolved for this protocol")
 }
 

@@ -1,10 +1,10 @@
-//! The error that users see.
+//! The error that users see, and the errors that lead to it.
 
 use std::{fmt, io};
 
 use serde::{Deserialize, Serialize};
 
-use crate::RuntimeFailure;
+use crate::Time;
 
 /// What went wrong, and how to fix it. `Display` prints the message, followed by a line for each hint.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -117,4 +117,56 @@ impl From<io::Error> for Error {
     fn from(error: io::Error) -> Self {
         Self::failed(error.to_string())
     }
+}
+
+/// Why the nodes of an [`ExternalRuntime`](crate::ExternalRuntime) cannot continue.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RuntimeFailure {
+    /// What went wrong.
+    pub kind: RuntimeFailureKind,
+    /// The virtual time that the nodes had reached.
+    pub at: Time,
+}
+
+/// The kinds of [`RuntimeFailure`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum RuntimeFailureKind {
+    /// The process exited. Holds the exit code or signal, such as `SIGFPE`, or `None` after a clean exit.
+    Crash(Option<String>),
+    /// The process stopped responding or stopped advancing time.
+    Hang,
+    /// The process failed to start or sent an invalid response.
+    Unusable,
+}
+
+/// Why a message could not be decoded. Malformed messages are counted and dropped.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum DecodeError {
+    /// The input ended in the middle of the message.
+    #[error("unexpected end of message")]
+    Truncated,
+    /// There is data after the end of the message.
+    #[error("trailing bytes after message")]
+    Trailing,
+    /// The wire format version is not supported.
+    #[error("unknown wire version {0}")]
+    Version(u8),
+    /// A kind, state or flag that this version does not know.
+    #[error("unknown tag {0}")]
+    Tag(u8),
+    /// A length or a count above its limit.
+    #[error("length exceeds the limit")]
+    TooLong,
+    /// A number that does not fit its field.
+    #[error("number out of range")]
+    Range,
+    /// A string is not valid UTF-8.
+    #[error("invalid UTF-8")]
+    Text,
+    /// An identity does not correspond to any node ID.
+    #[error("invalid node identity")]
+    UnknownIdentity,
+    /// A compressed body that cannot be decompressed.
+    #[error("corrupt compressed body")]
+    Compression,
 }

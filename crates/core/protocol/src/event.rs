@@ -2,16 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{MAX_KEY_BYTES, MAX_VALUE_BYTES, NodeId};
-
-/// A write's unique ID, as in dotted version vectors: the writer and a per-writer counter.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct Dot {
-    /// The node that issued the write.
-    pub writer: NodeId,
-    /// Increases with each write by the same node. A writer's *version* is the counter of its latest write.
-    pub counter: u64,
-}
+use crate::{MAX_KEY_BYTES, MAX_VALUE_BYTES, NodeId, id::Dot};
 
 /// Something observable that happened on a node.
 ///

@@ -99,6 +99,15 @@ pub const fn rank(node: NodeId) -> u64 {
     mix(node.0 as u64 ^ RANK_SALT)
 }
 
+/// A write's unique ID, as in dotted version vectors: the writer and a per-writer counter.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Dot {
+    /// The node that issued the write.
+    pub writer: NodeId,
+    /// Increases with each write by the same node. A writer's *version* is the counter of its latest write.
+    pub counter: u64,
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

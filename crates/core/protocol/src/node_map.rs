@@ -2,6 +2,8 @@
 
 use std::ops::Range;
 
+use smart_default::SmartDefault;
+
 use crate::NodeId;
 
 /// A map from nodes to values, in node order. Most are tiny, but a fault can give them an entry for every member.
@@ -9,7 +11,7 @@ use crate::NodeId;
 /// While few nodes have a value, they are kept in a sorted list. Searching a long list takes several cache misses
 /// and inserting moves half of it, so a crowded list turns into an array indexed by node. That takes an `Option<T>`
 /// for each ID, so `T` should be small and have a niche.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, SmartDefault)]
 pub struct NodeMap<T> {
     /// The values of nodes `0..direct`, followed by those of `listed`.
     slots: Vec<Option<T>>,
@@ -17,12 +19,6 @@ pub struct NodeMap<T> {
     /// The remaining nodes that have a value, sorted.
     listed: Vec<NodeId>,
     len: usize,
-}
-
-impl<T> Default for NodeMap<T> {
-    fn default() -> Self {
-        Self { slots: Vec::new(), direct: 0, listed: Vec::new(), len: 0 }
-    }
 }
 
 impl<T> NodeMap<T> {

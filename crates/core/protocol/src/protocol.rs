@@ -112,26 +112,6 @@ pub trait ExternalRuntime: Send + Sync {
     fn settings_read(&self) -> Option<Vec<String>>;
 }
 
-/// Why the nodes of an [`ExternalRuntime`] cannot continue.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct RuntimeFailure {
-    /// What went wrong.
-    pub kind: RuntimeFailureKind,
-    /// The virtual time that the nodes had reached.
-    pub at: Time,
-}
-
-/// The kinds of [`RuntimeFailure`].
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum RuntimeFailureKind {
-    /// The process exited. Holds the exit code or signal, such as `SIGFPE`, or `None` after a clean exit.
-    Crash(Option<String>),
-    /// The process stopped responding or stopped advancing time.
-    Hang,
-    /// The process failed to start or sent an invalid response.
-    Unusable,
-}
-
 /// A node's startup parameters.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]

@@ -30,7 +30,7 @@
 
 mod syntax;
 
-use std::{any::Any, collections::BTreeMap, fmt, sync::Arc};
+use std::{any::Any, collections::BTreeMap, sync::Arc, time::Duration};
 
 use schemars::{JsonSchema, Schema, generate::SchemaSettings};
 use serde::{Serialize, de::DeserializeOwned};
@@ -81,7 +81,8 @@ pub struct Preset {
 }
 
 /// Registers a subject: a type-erased [`Settings`] implementation, and what its type can't express.
-#[derive(Clone)]
+#[derive(Clone, derive_more::Debug)]
+#[debug("{name}")]
 pub struct Declaration {
     /// The value of `protocol` that selects it.
     pub name: String,
@@ -151,12 +152,6 @@ impl Declaration {
     }
 }
 
-impl fmt::Debug for Declaration {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.name)
-    }
-}
-
 /// Returns `table` as `T` would write it, or `None` if `T` rejects it.
 pub fn round_trip<T: Serialize + DeserializeOwned>(table: Table) -> Option<Table> {
     Table::try_from(&table.try_into::<T>().ok()?).ok()
@@ -171,6 +166,16 @@ pub fn schema_of<T: JsonSchema>() -> Schema {
 /// Marks a setting on which all nodes must agree to interoperate, so that no `[[group]]` can override it.
 pub fn cluster_wide(schema: &mut Schema) {
     schema.insert(CLUSTER_WIDE.to_owned(), true.into());
+}
+
+/// Checks that one timer is shorter than another. Each comes with its key.
+#[doc(hidden)]
+pub fn require_shorter((key, time): (&str, Duration), (other, limit): (&str, Duration)) -> Result<(), Error> {
+    if time < limit {
+        return Ok(());
+    }
+    let problem = format!("is {time:?}, but must be less than `{other}` ({limit:?})");
+    Err(Error::conflict(key, problem, format!("lower `{key}` or raise `{other}`")))
 }
 
 /// Declares an enum whose variants have the same names in scenarios, schemas, results and messages.

@@ -2,9 +2,7 @@
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
-use thiserror::Error;
-
-use crate::{NodeId, WIRE_ID_BYTES};
+use crate::{DecodeError, NodeId, WIRE_ID_BYTES};
 
 /// Maximum length of an encoded message in bytes, before and after compression. Larger data is split.
 pub const MAX_MESSAGE_BYTES: usize = 1 << 20;
@@ -60,38 +58,6 @@ pub struct Compressible {
     pub kind: u8,
     /// See [`MessageSizes::payload`].
     pub payload: usize,
-}
-
-/// Why a message could not be decoded. Malformed messages are counted and dropped.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
-pub enum DecodeError {
-    /// The input ended in the middle of the message.
-    #[error("unexpected end of message")]
-    Truncated,
-    /// There is data after the end of the message.
-    #[error("trailing bytes after message")]
-    Trailing,
-    /// The wire format version is not supported.
-    #[error("unknown wire version {0}")]
-    Version(u8),
-    /// A kind, state or flag that this version does not know.
-    #[error("unknown tag {0}")]
-    Tag(u8),
-    /// A length or a count above its limit.
-    #[error("length exceeds the limit")]
-    TooLong,
-    /// A number that does not fit its field.
-    #[error("number out of range")]
-    Range,
-    /// A string is not valid UTF-8.
-    #[error("invalid UTF-8")]
-    Text,
-    /// An identity does not correspond to any node ID.
-    #[error("invalid node identity")]
-    UnknownIdentity,
-    /// A compressed body that cannot be decompressed.
-    #[error("corrupt compressed body")]
-    Compression,
 }
 
 /// A destination for encoded bytes, which may store them or merely count them.

@@ -116,11 +116,7 @@ impl<'a> Traffic<'a> {
 
     /// The sum of all nodes' counters.
     pub(crate) fn total(&self) -> TrafficCounters {
-        let mut total = TrafficCounters::default();
-        for counters in &self.counters_by_node {
-            total.add(counters);
-        }
-        total
+        self.counters_by_node.iter().sum()
     }
 
     /// Messages that were never sent, because a queue was full or the connection failed.

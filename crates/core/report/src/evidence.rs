@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 
 use itertools::Itertools;
-use rumormill_results::{Metric, Row, RunEntry, Summary, format::pluralize, metric, text::list};
+use rumormill_results::{Metric, Row, RunEntry, Summary, metric, text::list, units::pluralize};
 
 use crate::format::{moment, row_name};
 

@@ -2,8 +2,7 @@
 
 use rumormill_results::{
     Conditions, Parameter, Row, Summary,
-    format::{short_number, writes_per_second},
-    units,
+    units::{self, short_number, writes_per_second},
 };
 
 /// Three significant digits, however small the ratio is.

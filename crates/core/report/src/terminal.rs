@@ -3,11 +3,8 @@
 mod histograms;
 mod table;
 
-use console::Style;
-use rumormill_results::{
-    printable,
-    text::{paragraph, width},
-};
+use console::{Style, measure_text_width as width};
+use rumormill_results::{printable, text::paragraph};
 
 use crate::layout::{Block, Fact, Layout, Tone};
 

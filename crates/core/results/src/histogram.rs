@@ -6,6 +6,7 @@ mod percentiles;
 use std::{collections::BTreeMap, time::Duration};
 
 use hdrhistogram::Histogram as Hdr;
+use smart_default::SmartDefault;
 
 use crate::{Metric, metric};
 
@@ -19,15 +20,10 @@ pub(crate) const MAX_US: u64 = 365 * DAY_US;
 
 /// Times in microseconds, or numbers of bytes, with 3 significant digits. Histograms are merged by adding
 /// their counts. The size grows with the longest time, from 16 kB for 2 ms to 230 kB for one day.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, SmartDefault)]
 pub struct Histogram {
+    #[default(Hdr::new(3).expect("hdrhistogram accepts a precision of 3 digits"))]
     counts: Hdr<u64>,
-}
-
-impl Default for Histogram {
-    fn default() -> Self {
-        Self { counts: Hdr::new(3).expect("hdrhistogram accepts a precision of 3 digits") }
-    }
 }
 
 impl Histogram {

@@ -5,7 +5,6 @@
 //! each [`Threshold`], and merges the warnings, which are the [`Problem`]s that the runs had.
 //! [`significance`] decides whether two sets of runs differ.
 
-pub mod format;
 mod histogram;
 pub mod metric;
 mod printable;

@@ -1,5 +1,6 @@
 //! Plain-text formatting helpers.
 
+use console::measure_text_width;
 use itertools::Itertools;
 use textwrap::{Options, WordSplitter};
 
@@ -9,11 +10,6 @@ use crate::printable;
 pub const WIDTH: usize = 100;
 
 const NO_BREAK_SPACE: &str = "\u{a0}";
-
-/// Returns the display width of `text`, assuming one column per character.
-pub fn width(text: &str) -> usize {
-    text.chars().count()
-}
 
 /// Makes the first letter a capital.
 pub fn capitalize(text: &str) -> String {
@@ -32,7 +28,7 @@ pub fn list(words: &[String]) -> String {
 /// Wraps `text` to `columns`, with `first` as a prefix and a hanging indent of the same width. Words are
 /// never split, and a number stays with its unit.
 pub fn paragraph(columns: usize, first: &str, text: &str) -> String {
-    let indent = " ".repeat(width(first));
+    let indent = " ".repeat(measure_text_width(first));
     let options = Options::new(columns)
         .initial_indent(first)
         .subsequent_indent(&indent)
@@ -78,7 +74,7 @@ mod tests {
     fn wrapping_keeps_all_words_and_respects_the_width() {
         let text = "gossip µs ".repeat(60);
         let wrapped = paragraph(WIDTH, "  note  ", &text);
-        assert!(wrapped.lines().all(|line| width(line) <= WIDTH));
+        assert!(wrapped.lines().all(|line| measure_text_width(line) <= WIDTH));
         assert!(
             wrapped
                 .lines()

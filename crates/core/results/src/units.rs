@@ -1,4 +1,5 @@
-//! Units, and how measured values are written: with 3 significant digits and a scaled unit.
+//! Units, and how numbers are written. Measured values have 3 significant digits and a scaled unit. Round ones, such
+//! as ticks and settings, drop their trailing zeros.
 //!
 //! Machine-readable output uses base units instead.
 
@@ -7,13 +8,14 @@ use rumormill_protocol::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::format;
-
 pub use rumormill_protocol::format_count as count;
+
+/// The placeholder for a value that wasn't measured.
+pub const NO_VALUE: &str = "–";
 
 const BYTES: [&str; 6] = [" B", " kB", " MB", " GB", " TB", " PB"];
 const RATES: [&str; 6] = [" B/s", " kB/s", " MB/s", " GB/s", " TB/s", " PB/s"];
-pub(crate) const BIT_RATES: [&str; 5] = [" bit/s", " kbit/s", " Mbit/s", " Gbit/s", " Tbit/s"];
+const BIT_RATES: [&str; 5] = [" bit/s", " kbit/s", " Mbit/s", " Gbit/s", " Tbit/s"];
 const TIMES: [&str; 3] = [" µs", " ms", " s"];
 
 /// Enough to tell apart any two latencies, which are whole microseconds.
@@ -57,8 +59,8 @@ impl Unit {
     /// Formats a round value, such as a tick or a setting, without trailing zeros.
     pub fn show_short(self, value: f64) -> String {
         match self {
-            Self::Fraction => format::percent(value),
-            Self::Count | Self::Plain | Self::Precise => format::short_number(value),
+            Self::Fraction => short_percent(value),
+            Self::Count | Self::Plain | Self::Precise => short_number(value),
             _ => short(self.scale(value)),
         }
     }
@@ -161,12 +163,12 @@ fn decimals(value: f64) -> usize {
     }
 }
 
-pub(crate) fn round(value: f64, decimals: usize) -> f64 {
+fn round(value: f64, decimals: usize) -> f64 {
     let scale = 10.0_f64.powi(decimals as i32);
     (value * scale).round_ties_even() / scale
 }
 
-pub(crate) fn short((number, suffix): (f64, &str)) -> String {
+fn short((number, suffix): (f64, &str)) -> String {
     if number == 0.0 { "0".to_owned() } else { format!("{}{suffix}", round(number, decimals(number))) }
 }
 
@@ -183,7 +185,7 @@ pub fn precise(value: f64) -> String {
 }
 
 /// Converts a value to the largest unit in which it is at least 1. Each unit is 1,000 times the previous one.
-pub(crate) fn scale(mut value: f64, units: &[&'static str]) -> (f64, &'static str) {
+fn scale(mut value: f64, units: &[&'static str]) -> (f64, &'static str) {
     let mut unit = 0;
     // 999.6 would be rounded to four digits, so the next unit is used.
     while value.abs() >= 999.5 && unit + 1 < units.len() {
@@ -191,6 +193,65 @@ pub(crate) fn scale(mut value: f64, units: &[&'static str]) -> (f64, &'static st
         unit += 1;
     }
     (value, units[unit])
+}
+
+/// Formats up to four significant digits, or an integer from 1,000 up: `0.0167`, `2.5`, `10,000`.
+pub fn short_number(number: f64) -> String {
+    if number >= 1_000.0 {
+        return count(number.round() as u64);
+    }
+    format!("{number:.3e}").parse().unwrap_or(number).to_string()
+}
+
+/// Bytes without trailing zeros: `57 B`, `4 MB`.
+pub fn short_bytes(value: f64) -> String {
+    Unit::Bytes.show_short(value)
+}
+
+/// Bits per second without trailing zeros: `10 Mbit/s`.
+pub fn short_bits(rate: f64) -> String {
+    short(scale(rate, &BIT_RATES))
+}
+
+/// Seconds in a suitable unit, without trailing zeros: `250 ms`.
+pub fn time(seconds: f64) -> String {
+    Unit::Seconds.show_short(seconds)
+}
+
+/// Like [`time`], but in hours or days if it is that long.
+pub fn age(seconds: f64) -> String {
+    match seconds / 3_600.0 {
+        ..1.0 => time(seconds),
+        24.0 => "1 day".to_owned(),
+        hours @ ..48.0 => format!("{} h", short_number(hours)),
+        hours => format!("{} days", short_number(hours / 24.0)),
+    }
+}
+
+/// A fraction as a percentage without trailing zeros: `99.9%`.
+pub fn short_percent(fraction: f64) -> String {
+    // The longest percentile axis ends at 99.9999%, which needs at least four decimals.
+    format!("{}%", round(100.0 * fraction, 5))
+}
+
+/// A write rate without its unit: `2.5`, `1,200`.
+pub fn write_rate(per_second: f64) -> String {
+    if per_second >= 100.0 {
+        count(per_second.round() as u64)
+    } else {
+        let scale = if per_second < 1.0 { 100.0 } else { 10.0 };
+        ((per_second * scale).round() / scale).to_string()
+    }
+}
+
+/// A write rate with its unit: `1 write/s`, `1,200 writes/s`.
+pub fn writes_per_second(per_second: f64) -> String {
+    format!("{} {}/s", write_rate(per_second), if per_second == 1.0 { "write" } else { "writes" })
+}
+
+/// A count with its noun, such as `1 packet was` or `1,200 packets were`.
+pub fn pluralize(number: u64, singular: &str, plural: &str) -> String {
+    format!("{} {}", count(number), if number == 1 { singular } else { plural })
 }
 
 #[cfg(test)]

@@ -16,5 +16,6 @@ mod state;
 pub(crate) mod support;
 pub(crate) mod unused_keys;
 pub(crate) mod validated;
+mod validation;
 mod work;
 mod writers;

@@ -18,7 +18,7 @@ use rumormill_results::{Recording, Run, Summary};
 use crate::files::{
     RunDirectory,
     inventory::{self, UNUSED_RUNS_DIR},
-    read_text_inside,
+    read_text_inside, remove,
     result::{self, RESULT, SCENARIO},
     summary,
 };
@@ -77,13 +77,13 @@ pub(crate) fn clear(
             RunDirectory::existing(&directory)
                 .move_into(&RunDirectory::existing(&free_path(unused.path(), &directory)))?;
         } else {
-            inventory::remove(&inventory::run_files(&directory), out_dir.path())?;
+            remove(&inventory::run_files(&directory), out_dir.path())?;
         }
     }
 
     let mut names = summary_file_names(earlier);
     names.retain(|name| name != Summary::FILE);
-    inventory::remove(&inventory::own_files(out_dir.path(), &names), out_dir.path())
+    remove(&inventory::own_files(out_dir.path(), &names), out_dir.path())
 }
 
 /// Whether a run is worth keeping. A result that we can't parse may be valid for another version.

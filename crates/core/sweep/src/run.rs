@@ -9,7 +9,7 @@ use std::{
 use blake3::Hash;
 use rumormill_coordinator::Variant;
 use rumormill_protocol::Error;
-use rumormill_results::{Run, SummaryBuilder, differences, format::pluralize};
+use rumormill_results::{Run, SummaryBuilder, differences, units::pluralize};
 
 use crate::{
     Destination, Draft, Outcome, SweepProgress,

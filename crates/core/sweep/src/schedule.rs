@@ -10,14 +10,15 @@ use std::{
     collections::BTreeSet,
     panic::{AssertUnwindSafe, catch_unwind, resume_unwind},
     path::{Path, PathBuf},
-    sync::{Mutex, Weak, mpsc},
+    sync::{Weak, mpsc},
     thread,
     time::Instant,
 };
 
+use parking_lot::Mutex;
 use rumormill_coordinator::{LiveRun, Progress, comparison};
 use rumormill_protocol::Error;
-use rumormill_results::{Run, Statistic, Summary, VerdictStatus, format::pluralize, metric};
+use rumormill_results::{Run, Statistic, Summary, VerdictStatus, metric, units::pluralize};
 use tracing::{debug, info};
 
 use self::{

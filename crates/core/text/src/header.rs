@@ -6,9 +6,9 @@ use csv::StringRecord;
 use rumormill_protocol::Error;
 
 use crate::{
+    dialect::{Dialect, Row, unreadable},
     lines::Lines,
     not_utf8,
-    table::{Dialect, Row, unreadable},
 };
 
 /// In the order in which they are tried.

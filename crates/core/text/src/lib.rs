@@ -5,10 +5,12 @@
 
 mod decimals;
 mod decode;
+mod dialect;
 mod header;
 mod lines;
 mod table;
 
 pub use decode::{MAX_CONFIG_BYTES, decode, not_utf8, read};
+pub use dialect::{MAX_COLUMNS, Row};
 pub use lines::MAX_ROW_BYTES;
-pub use table::{MAX_COLUMNS, Row, Table};
+pub use table::Table;

@@ -8,12 +8,7 @@ use rumormill_protocol::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::{
-    codec::{self, KeyWrite, chunks},
-    core::{NodeCore, NodeLifecycle},
-    member_table::MemberEntry,
-    timing::BaselineTiming,
-};
+use crate::common::{BaselineTiming, KeyWrite, MemberEntry, NodeCore, NodeLifecycle, chunks, codec};
 
 /// Maximum number of members in a message.
 const MEMBERS_PER_MESSAGE: usize = 16_384;

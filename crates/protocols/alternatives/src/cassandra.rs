@@ -9,8 +9,9 @@ use rumormill_protocol::{
     Transport, Value, View, WarmBoot, seeded_rng,
 };
 
-use crate::{codec::KeyWrite, writes::WriteStore};
+use crate::common::{KeyWrite, WriteStore};
 
+mod arrival_window;
 mod config;
 mod detector;
 mod exchange;
@@ -22,7 +23,7 @@ mod past_gossip;
 pub use config::{CassandraConfig, CassandraSettings};
 pub use message::CassandraMessage;
 
-use detector::ArrivalWindow;
+use arrival_window::ArrivalWindow;
 use links::ConnectionPool;
 use member::{Liveness, Member, Version};
 use message::Verb;

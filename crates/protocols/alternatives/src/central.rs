@@ -1,21 +1,18 @@
 //! The `central` baseline: a star around a single coordinator.
 
+mod hub;
+mod member;
+
 use std::{collections::BTreeMap, net::SocketAddr, sync::Arc};
 
 use rumormill_protocol::{
     ClusterShape, Command, ConnectionEvent, Contact, Entry, Error, Footprint, Identity, Key, MessageCategory,
-    NodeId, Output, PoolConfig, Protocol, ProtocolSpec, StartParams, Status, Time, View, WarmBoot,
+    NodeId, Output, PoolConfig, Protocol, ProtocolSpec, StartParams, Time, View, WarmBoot,
 };
 use serde::{Deserialize, Serialize};
 use smart_default::SmartDefault;
 
-use crate::{
-    codec::{self, CHUNK_BYTES, KeyWrite, chunks},
-    core::{NodeCore, NodeLifecycle},
-    member_table::MemberEntry,
-    timing::BaselineTiming,
-    writes::generation_base_counter,
-};
+use crate::common::{BaselineTiming, KeyWrite, MemberEntry, NodeCore, NodeLifecycle, codec};
 
 /// Centralized membership: one coordinator monitors all members and relays all state.
 ///
@@ -332,215 +329,6 @@ impl Central {
         match seeds.iter().find(|seed| seed.id == self.coordinator) {
             Some(contact) => self.connect_to_coordinator(contact.address),
             None => self.query_seed(),
-        }
-    }
-}
-
-/// Coordinator role.
-impl Central {
-    fn handle_member_message(&mut self, now: Time, from: NodeId, generation: u32, body: CentralBody) {
-        let known = self.core.member_table.member(from);
-        match body {
-            CentralBody::Report { position } => {
-                // An unknown node gets a response, but does not become a member.
-                if let Some(known) = known {
-                    self.mark_alive(now, from, MemberEntry { generation, status: Status::Alive, ..known });
-                }
-                self.respond_to_report(from, generation, position);
-            }
-            CentralBody::Hello { address } => {
-                if known.is_none_or(|known| known.address != address) {
-                    self.core.out.set_address(from, address);
-                }
-                self.mark_alive(now, from, MemberEntry { generation, status: Status::Alive, address });
-                self.core.out.pin(from);
-                let has = self.core.writes.version(from);
-                self.core.send(from, MessageCategory::Hello, CentralBody::Welcome { has });
-            }
-            CentralBody::Writes(writes) => self.record_writes(from, writes),
-            CentralBody::RecoveredWrites(writes) => self.record_writes(self.coordinator, writes),
-            CentralBody::Leave => {
-                self.core.deadlines.clear(from);
-                if let Some(known) = known {
-                    self.core.set_member(from, MemberEntry { generation, status: Status::Left, ..known });
-                    self.record_member(from);
-                }
-                self.core.out.unpin(from);
-            }
-            _ => {}
-        }
-    }
-
-    /// Marks a member as alive and sets the deadline for its next report.
-    fn mark_alive(&mut self, now: Time, id: NodeId, member: MemberEntry) {
-        self.expect_report(now, id);
-        let known = self.core.member_table.member(id);
-        self.core.set_member(id, member);
-        // Suspicions aren't logged, so clearing one isn't either.
-        if known.is_none_or(|known| !known.is_up() || known.with(Status::Alive) != member) {
-            self.record_member(id);
-            self.core.out.pin(id);
-        }
-    }
-
-    fn expect_report(&mut self, now: Time, id: NodeId) {
-        let timing = &self.core.timing;
-        self.core.deadlines.set(id, now + timing.protocol_period + timing.ack_timeout());
-    }
-
-    /// Appends a member's current state to the log.
-    fn record_member(&mut self, id: NodeId) {
-        if let Some(member) = self.core.member_table.member(id) {
-            self.record_change(CentralUpdate::Member(Identity(id), member));
-        }
-    }
-
-    fn record_writes(&mut self, writer: NodeId, writes: Vec<KeyWrite>) {
-        for entry in writes.into_iter().map(|write| write.into_entry(writer)) {
-            if self.core.apply(&entry) {
-                self.record_change(CentralUpdate::write(&entry));
-            }
-        }
-    }
-
-    fn record_change(&mut self, change: CentralUpdate) {
-        self.position += 1;
-        self.log.add(self.position, change);
-    }
-
-    /// Sends the changes after `member_position`.
-    fn respond_to_report(&mut self, to: NodeId, generation: u32, member_position: u64) {
-        let end = self.position;
-        if member_position == end {
-            self.core.send_datagram(to, MessageCategory::Ack, CentralBody::Ack);
-            return;
-        }
-
-        let mut changes = Vec::new();
-        let mut bytes = 0;
-        let mut upto = end;
-        for (position, change) in self.log.changes.range(member_position.saturating_add(1)..) {
-            if bytes >= CHUNK_BYTES {
-                upto = position - 1;
-                break;
-            }
-
-            // The member knows its own state, that of the coordinator, and its own writes of this generation.
-            let is_known = match change {
-                CentralUpdate::Member(Identity(id), _) => *id == to || *id == self.coordinator,
-                CentralUpdate::Write(Identity(writer), write) => {
-                    *writer == to && write.counter > generation_base_counter(generation)
-                }
-            };
-            if !is_known {
-                bytes += match change {
-                    CentralUpdate::Member(..) => size_of::<MemberEntry>(),
-                    CentralUpdate::Write(_, write) => write.bytes_max(),
-                };
-                changes.push(change.clone());
-            }
-        }
-
-        let changes = CentralBody::Changes { from: member_position, changes, upto, more: upto < end };
-        self.core.send_datagram(to, MessageCategory::Delta, changes);
-    }
-}
-
-/// Member role.
-impl Central {
-    fn handle_coordinator_message(&mut self, generation: u32, body: CentralBody) {
-        let Some(address) = self.address else { return };
-
-        // A restarted coordinator has lost its log, including its own writes.
-        if self.core.member_table.member(self.coordinator).is_some_and(|known| known.generation < generation)
-        {
-            self.position = 0;
-            for writes in chunks(self.core.writes.writes_after(self.coordinator, 0)) {
-                self.core.send(
-                    self.coordinator,
-                    MessageCategory::Delta,
-                    CentralBody::RecoveredWrites(writes),
-                );
-            }
-        }
-
-        // Any message shows that the coordinator is alive.
-        let status = if matches!(body, CentralBody::Leave) { Status::Left } else { Status::Alive };
-        self.core.deadlines.clear(self.coordinator);
-        self.core.set_member(self.coordinator, MemberEntry { generation, status, address });
-
-        match body {
-            CentralBody::Leave => self.core.out.unpin(self.coordinator),
-            CentralBody::Welcome { has } => {
-                self.is_established = true;
-                for writes in chunks(self.core.writes.writes_after(self.core.start.me, has)) {
-                    self.core.send(self.coordinator, MessageCategory::Delta, CentralBody::Writes(writes));
-                }
-                if self.position == 0 {
-                    self.send_report(MessageCategory::Pull);
-                }
-            }
-            // Any other starting position means that this is a response to a stale report.
-            CentralBody::Changes { from: first_position, changes, upto, more }
-                if first_position == self.position =>
-            {
-                self.position = upto;
-                for change in changes {
-                    self.apply(change);
-                }
-                if more {
-                    self.send_report(MessageCategory::Pull);
-                } else {
-                    self.core.lifecycle = NodeLifecycle::Running;
-                }
-            }
-            _ => {}
-        }
-    }
-
-    fn apply(&mut self, change: CentralUpdate) {
-        match change {
-            // Each member decides for itself whether the coordinator is alive.
-            CentralUpdate::Member(Identity(id), member) if id != self.coordinator => {
-                self.core.set_member(id, member);
-            }
-            CentralUpdate::Member(..) => {}
-            CentralUpdate::Write(Identity(writer), write) => drop(self.core.apply(&write.into_entry(writer))),
-        }
-    }
-
-    fn begin_period(&mut self, now: Time) {
-        if self.address.is_none() {
-            return self.query_seed();
-        }
-
-        let known = self.core.member_table.member(self.coordinator).map(|known| known.status);
-        if known == Some(Status::Alive) {
-            self.core.deadlines.set(self.coordinator, now + self.core.timing.ack_timeout());
-        }
-        if known != Some(Status::Left) {
-            self.send_report(MessageCategory::Probe);
-        }
-    }
-
-    fn send_report(&mut self, category: MessageCategory) {
-        self.core.send_datagram(self.coordinator, category, CentralBody::Report { position: self.position });
-    }
-
-    /// Stores the coordinator's address, and requests a persistent connection to it.
-    fn connect_to_coordinator(&mut self, address: SocketAddr) {
-        if self.address != Some(address) {
-            self.address = Some(address);
-            self.core.out.set_address(self.coordinator, address);
-        }
-        self.core.out.pin(self.coordinator);
-    }
-
-    /// Asks the next seed for the coordinator's address. This happens once per period.
-    fn query_seed(&mut self) {
-        if let Some(&seed) = self.seeds.first() {
-            self.seeds.rotate_left(1);
-            self.core.send(seed, MessageCategory::Hello, CentralBody::CoordinatorRequest);
         }
     }
 }

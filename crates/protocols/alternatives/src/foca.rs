@@ -18,10 +18,7 @@ use rumormill_protocol::{
     seeded_rng,
 };
 
-use crate::{
-    core::{NodeCore, NodeLifecycle},
-    member_table::MemberEntry,
-};
+use crate::common::{MemberEntry, NodeCore, NodeLifecycle};
 
 mod config;
 mod peer;

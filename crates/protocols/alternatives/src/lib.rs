@@ -14,22 +14,16 @@ use rumormill_protocol::{AnySpec, spec};
 mod all_to_all;
 mod cassandra;
 mod central;
-mod codec;
-mod core;
-mod deadlines;
+mod common;
 mod foca;
 #[cfg(feature = "iroh")]
 mod iroh;
-mod member_table;
 mod memberlist;
-mod outbox;
-mod timing;
-mod writer_version;
-mod writes;
 
 pub use all_to_all::{AllToAll, AllToAllMessage};
 pub use cassandra::{Cassandra, CassandraConfig, CassandraMessage, CassandraSettings};
 pub use central::{Central, CentralConfig, CentralMessage};
+pub use common::BaselineTiming;
 pub use foca::{AnnounceWhenAlone, Foca, FocaConfig, FocaPacket, FocaSettings};
 #[cfg(feature = "iroh")]
 pub use iroh::{Iroh, IrohMessage, IrohSettings};
@@ -37,7 +31,6 @@ pub use memberlist::{
     Coordinates, MemberSelection, Memberlist, MemberlistConfig, MemberlistPacket, MemberlistSettings, Switch,
     Tags,
 };
-pub use timing::BaselineTiming;
 
 /// Returns this crate's protocols, in the order that the help lists them.
 pub fn all() -> Vec<Arc<dyn AnySpec>> {

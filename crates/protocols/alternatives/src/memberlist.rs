@@ -9,40 +9,33 @@ use rumormill_protocol::{
     StartParams, Status, Time, Transport, Value, View, WarmBoot, seeded_rng,
 };
 
-use crate::{deadlines::Deadlines, outbox::Outbox, writes::generation_base_counter};
+use crate::common::{Deadlines, Outbox, generation_base_counter};
 
 mod address;
+mod choices;
 mod config;
 mod gossip;
-mod identity;
 mod leave;
-mod lzw;
 mod member;
 mod membership;
-mod message;
-mod msgpack;
-mod names;
-mod packet;
 mod probe;
 mod push_pull;
 mod queue;
 mod queue_check;
 mod serf;
-mod state;
+mod subject;
 mod suspicion;
 mod table;
-mod table_size;
 mod user_message;
+mod wire;
 
-pub use config::{Coordinates, MemberSelection, MemberlistConfig, MemberlistSettings, Switch, Tags};
-pub use packet::MemberlistPacket;
+pub use choices::{Coordinates, MemberSelection, Switch, Tags};
+pub use wire::MemberlistPacket;
 
 use address::Address;
-use identity::{Encoding, MAX_GENERATION};
+pub use config::{MemberlistConfig, MemberlistSettings};
 use leave::Leaving;
-use member::Member;
-use message::{Coordinate, MemberlistMessage};
-use packet::{PacketFormat, PacketTransport};
+use member::{MAX_GENERATION, Member};
 use probe::Prober;
 use push_pull::Exchanges;
 use queue::Queue;
@@ -51,6 +44,7 @@ use serf::Serf;
 use suspicion::Suspicion;
 use table::MemberlistTable;
 use user_message::UserMessages;
+use wire::{Coordinate, Encoding, MemberlistMessage, PacketFormat, PacketTransport};
 
 /// A model of HashiCorp's memberlist 0.2.2, optionally with Serf 0.9.4.
 ///

@@ -10,7 +10,7 @@ use std::{
     },
     process::{Child, ChildStdin, ChildStdout, Command, ExitStatus, Stdio},
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError,
+        Arc,
         mpsc::{Receiver, channel},
     },
     thread,
@@ -23,6 +23,7 @@ use nix::{
     sys::signal::{Signal, killpg},
     unistd::Pid,
 };
+use parking_lot::Mutex;
 use tracing::{debug, info};
 
 use crate::InterruptCheck;
@@ -50,13 +51,9 @@ const LAST_LINES: usize = 5;
 /// The process groups of all running libraries.
 static GROUPS: Mutex<BTreeSet<i32>> = Mutex::new(BTreeSet::new());
 
-fn lock_groups() -> MutexGuard<'static, BTreeSet<i32>> {
-    GROUPS.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 /// Kills all library processes. Call this before exiting without running destructors.
 pub fn kill_all() {
-    for group in lock_groups().iter() {
+    for group in GROUPS.lock().iter() {
         kill(*group);
     }
 }
@@ -104,7 +101,7 @@ impl ChildProcess {
         shell.args(["-c", &format!("exec {command}")]).process_group(0);
         let mut child = shell.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
         info!(pid = child.id(), "started the library {command}");
-        lock_groups().insert(child.id().cast_signed());
+        GROUPS.lock().insert(child.id().cast_signed());
 
         let input = child.stdin.take();
         let output = child.stdout.take();
@@ -232,7 +229,7 @@ impl ChildProcess {
         let status = self.wait_until(until).and_then(describe_failure);
         self.terminate();
 
-        let stderr_tail = self.stderr_tail.lock().unwrap_or_else(PoisonError::into_inner);
+        let stderr_tail = self.stderr_tail.lock();
         let stderr_tail = String::from_utf8_lossy(&stderr_tail);
         let lines: Vec<_> = stderr_tail.lines().map(str::to_owned).collect();
         ExitReport { status, last_lines: lines[lines.len().saturating_sub(LAST_LINES)..].to_vec() }
@@ -252,7 +249,7 @@ impl ChildProcess {
     /// Kills the whole process group.
     fn terminate(&mut self) {
         let group = self.process_group();
-        if lock_groups().remove(&group) {
+        if GROUPS.lock().remove(&group) {
             debug!(pid = group, "killing library process");
             kill(group);
             let _ = self.child.wait();
@@ -291,7 +288,7 @@ fn capture_tail(mut stream: impl Read, tail: &Mutex<Vec<u8>>) {
         match stream.read(&mut chunk) {
             Ok(0) => return,
             Ok(length) => {
-                let mut tail = tail.lock().unwrap_or_else(PoisonError::into_inner);
+                let mut tail = tail.lock();
                 tail.extend_from_slice(&chunk[..length]);
                 let excess = tail.len().saturating_sub(MAX_STDERR_BYTES);
                 tail.drain(..excess);

@@ -2,10 +2,11 @@
 
 use std::{
     collections::{BTreeMap, VecDeque},
-    sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError},
+    sync::{Arc, OnceLock},
 };
 
 use base64::{Engine, prelude::BASE64_STANDARD};
+use parking_lot::{Mutex, MutexGuard};
 use rumormill_protocol::{
     Channel, Command, ConnectionEvent, DecodeError, Dot, Error, Event, ExternalRuntime, MessageSizes, NodeId,
     NodeSetup, Observations, Output, Protocol, RejectReason, StartParams, Status, Time, Transport, View,
@@ -44,7 +45,7 @@ impl LibraryConfig {
         let process = self
             .process
             .get_or_init(|| LibraryProcess::start(&self.adapter, self.nodes, &self.settings).into());
-        process.lock().unwrap_or_else(PoisonError::into_inner)
+        process.lock()
     }
 }
 
@@ -288,7 +289,7 @@ impl Drop for LibraryNode {
     fn drop(&mut self) {
         // The process starts on first use. Do not start it only to stop a node.
         if let Some(process) = self.config.process.get() {
-            let mut process = process.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut process = process.lock();
             process.send_line(format_args!("stop {}", self.start.me.0));
         }
     }

@@ -6,9 +6,10 @@ use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
     fmt::Arguments,
     mem,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
 };
 
+use parking_lot::{Mutex, MutexGuard};
 use rumormill_protocol::{
     Dot, Error, ErrorKind, Key, NodeId, Observations, RuntimeFailure, RuntimeFailureKind, Time,
     secret::Secrets,
@@ -99,7 +100,7 @@ impl Adapter {
     }
 
     fn pool(&self) -> Option<MutexGuard<'_, Vec<(ChildProcess, LibraryCapabilities)>>> {
-        Some(self.pool.as_ref()?.lock().unwrap_or_else(PoisonError::into_inner))
+        Some(self.pool.as_ref()?.lock())
     }
 }
 

@@ -1,15 +1,17 @@
 //! rumormill's gossip node: a sans-I/O implementation of membership, failure detection, state replication and
 //! leader election.
 //!
-//! Start with [`Node`] and [`Config`]. A node has three independent subsystems:
+//! Start with [`Node`] and [`Config`]. Each of these layers uses only those above it in the list:
 //!
-//! - `membership` maintains the member table, selects overlay neighbors and runs the SWIM failure detector.
-//! - `replication` stores every node's writes and disseminates them using one of the strategies in `sync`.
-//! - `quorum` implements leader election and consensus.
-//!
-//! The `node` module dispatches inputs to the subsystems, which share a `Context` holding the current time,
-//! member table, connections and output queue. `wire` defines the messages and their encoding, and
-//! `shared_cache` deduplicates data so that thousands of nodes fit in one process.
+//! 1. `util`, `riblt`, `dictionary`, `patch`, `member_state` and `id_encoding` are small building blocks.
+//! 2. `store` holds every node's writes.
+//! 3. `wire` defines the messages and their encoding.
+//! 4. `context` holds what the subsystems share: the time, configuration, member table, neighbors, connections
+//!    and output queue.
+//! 5. The subsystems don't know each other. `membership` runs the SWIM failure detector and spreads its findings,
+//!    `replication` applies, sends and repairs writes, and `quorum` implements leader election and consensus.
+//! 6. `sync` has the strategies, which decide when `replication` sends what, and to whom.
+//! 7. `settings` turns scenario keys into a [`Config`], and `node` dispatches inputs to the subsystems.
 //!
 //! # Terminology
 //!
@@ -25,8 +27,10 @@ use std::sync::Arc;
 
 use rumormill_protocol::AnySpec;
 
-mod config;
+mod context;
 mod dictionary;
+mod id_encoding;
+mod member_state;
 mod membership;
 mod node;
 pub mod patch;
@@ -34,24 +38,22 @@ mod quorum;
 mod replication;
 pub mod riblt;
 mod settings;
-mod shared_cache;
+mod store;
 mod sync;
 mod util;
 mod wire;
 
-pub use config::{Compression, Config, ElectionMode, Lifeguard, Peers, SyncStrategy};
+pub use context::{Config, ElectionMode, Lifeguard, Peers, SharedCache, SyncStrategy};
 pub use dictionary::Dictionary;
-pub use membership::MemberState;
+pub use id_encoding::IdEncoding;
+pub use member_state::MemberState;
 pub use node::Node;
-pub use quorum::{Ballot, Candidacy, ElectionBody, ElectionMessage, Promises, Proposal, ProposalBody, Votes};
-pub use replication::{
-    RECOVERY_TIMEOUT,
-    store::{EntryList, StatePage, VersionList, counter_floor, generation_of},
-};
+pub use replication::RECOVERY_TIMEOUT;
 pub use settings::{CompressionMode, Election, LifeguardMode, NodeSettings, PeersMode};
-pub use shared_cache::SharedCache;
+pub use store::{EntryList, StatePage, VersionList, counter_floor, generation_of};
 pub use wire::{
-    Body, Branch, Digest, Hello, IdEncoding, Message, Reconcile, StateChecksum, Update, UpdateList, Wave,
+    Ballot, Body, Branch, Candidacy, Compression, Digest, ElectionBody, ElectionMessage, Hello, Message,
+    Promises, Proposal, ProposalBody, Reconcile, StateChecksum, Update, UpdateList, Votes, Wave,
 };
 
 /// Returns the protocols this crate implements, which is just [`Node`].

@@ -2,7 +2,6 @@
 
 mod echo;
 mod election;
-mod messages;
 mod paxos;
 mod recovery;
 #[cfg(test)]
@@ -10,13 +9,10 @@ mod tests;
 
 use rumormill_protocol::{NodeId, Status, Time, Value};
 
-pub use self::messages::{
-    Ballot, Candidacy, ElectionBody, ElectionMessage, Promises, Proposal, ProposalBody, Votes,
-};
 use self::{election::ElectionState, paxos::Consensus};
 use crate::{
-    config::ElectionMode,
-    node::{Context, Subsystem},
+    context::{Context, ElectionMode, Subsystem},
+    wire::{ElectionMessage, Proposal},
 };
 
 /// A node's election and consensus subsystem.

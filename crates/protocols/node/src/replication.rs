@@ -15,7 +15,6 @@ mod missing;
 mod outbox;
 mod push;
 mod repair;
-pub(crate) mod store;
 mod strategy;
 mod tombstones;
 
@@ -25,16 +24,8 @@ use rumormill_protocol::{Dot, Entry, Event, NodeId, Time, is_multi_writer};
 
 pub use self::local_writes::RECOVERY_TIMEOUT;
 use self::{
-    applied_log::AppliedLog,
-    catch_up::CatchUp,
-    cursor::Cursor,
-    full_sync::FullSync,
-    gaps::GapChecks,
-    local_writes::LocalWrites,
-    missing::MissingWrites,
-    outbox::Outbox,
-    store::{KeyIndex, NodeStore, StatePage, WarmBootState, WriterRun, expires},
-    tombstones::Tombstones,
+    applied_log::AppliedLog, catch_up::CatchUp, cursor::Cursor, full_sync::FullSync, gaps::GapChecks,
+    local_writes::LocalWrites, missing::MissingWrites, outbox::Outbox, tombstones::Tombstones,
 };
 pub(crate) use self::{
     batches::shared_digests,
@@ -44,8 +35,8 @@ pub(crate) use self::{
     strategy::{HelloOutcome, LinkChange, PushOutcome, Strategy, SyncTimer},
 };
 use crate::{
-    node::{Context, LinkSet},
-    shared_cache::SharedCache,
+    context::{Context, LinkSet},
+    store::{KeyIndex, NodeStore, StatePage, StoreCache, WarmBootState, WriterRun, expires},
     util::PeerMap,
     wire::Hello,
 };
@@ -104,7 +95,7 @@ pub(crate) struct Replica {
 
 impl Replica {
     pub(crate) fn new(
-        shared_cache: Option<Arc<SharedCache>>,
+        shared_cache: Option<Arc<StoreCache>>,
         reconciliation: Reconciliation,
         is_periodic: bool,
     ) -> Self {

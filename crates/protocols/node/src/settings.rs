@@ -4,7 +4,10 @@ use std::{sync::Arc, time::Duration};
 
 use rumormill_protocol::{
     Error, Features, KeyExpiry, Preset, Settings, Subject, choices,
-    settings::{As, DAY, HOUR, Integer, Interval, Number, OptionalInterval, SECOND, Span, cluster_wide},
+    settings::{
+        As, DAY, HOUR, Integer, Interval, Number, OptionalInterval, SECOND, Span, cluster_wide,
+        require_shorter,
+    },
     subject::{
         Detector, Gossip, History, Membership, Notes, Probes, State, SuspicionTimeout, SyncStrategyInfo,
         Timing, WarmUps,
@@ -293,17 +296,7 @@ impl Settings for NodeSettings {
     fn check(&self) -> Result<(), Error> {
         let conflict = |key, problem: String, hint| Err(Error::conflict(key, problem, hint));
         let period = self.protocol_period;
-        if self.probe_timeout >= period {
-            let problem = format!(
-                "is {:?}, but must be less than `node.protocol_period` ({period:?})",
-                self.probe_timeout
-            );
-            return conflict(
-                "node.probe_timeout",
-                problem,
-                "lower `node.probe_timeout` or raise `node.protocol_period`",
-            );
-        }
+        require_shorter(("node.probe_timeout", self.probe_timeout), ("node.protocol_period", period))?;
 
         let is_sticky = self.peer_selection() == Peers::Sticky;
         if is_sticky && self.rotate_every < period {

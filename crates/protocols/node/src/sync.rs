@@ -15,7 +15,7 @@ mod periodic;
 mod recent;
 mod rumor;
 
-use std::{fmt, time::Duration};
+use std::time::Duration;
 
 use rumormill_protocol::{
     ClusterShape, PoolConfig,
@@ -25,7 +25,7 @@ use rumormill_protocol::{
 use schemars::Schema;
 
 use crate::{
-    config::{Config, Peers, SyncStrategy},
+    context::{Config, Peers, SyncStrategy},
     replication::{Reconciliation, Replica, Replication, Strategy},
     wire::{Body, Reconcile},
 };
@@ -176,12 +176,6 @@ impl SyncStrategy {
     }
 }
 
-impl fmt::Display for SyncStrategy {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        out.write_str(self.name())
-    }
-}
-
 impl Syntax for SyncStrategy {
     type Parsed = Self;
 
@@ -259,7 +253,7 @@ impl WarmUp for RandomPeers {
 pub(crate) fn start(config: &Config) -> Replication {
     let definition = config.sync.definition();
     let replica =
-        Replica::new(config.shared_cache.clone(), definition.reconciliation, definition.is_periodic);
+        Replica::new(config.store_cache().cloned(), definition.reconciliation, definition.is_periodic);
     Replication { replica, strategy: (definition.start)() }
 }
 

@@ -14,7 +14,7 @@ use rumormill_protocol::Error;
 use rumormill_sweep::files::read_text;
 
 use crate::{
-    options::values,
+    option_values,
     terminal::{log, output},
 };
 
@@ -72,7 +72,7 @@ pub(crate) struct FleetOptions {
         value_name = "A",
         help_heading = FLEET_HEADING,
         hide_short_help = true,
-        value_parser = values::count_up_to(MAX_AGENTS)
+        value_parser = option_values::count_up_to(MAX_AGENTS)
     )]
     pub(crate) agents: Option<usize>,
     /// How long to wait for the agents to start [default: 10m]
@@ -81,7 +81,7 @@ pub(crate) struct FleetOptions {
         value_name = "TIME",
         help_heading = FLEET_HEADING,
         hide_short_help = true,
-        value_parser = values::time
+        value_parser = option_values::time
     )]
     pub(crate) wait: Option<Duration>,
     /// Path to rumormill on the remote hosts

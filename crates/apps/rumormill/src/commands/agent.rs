@@ -13,12 +13,12 @@ use rumormill_fleet::{AgentOptions, LocalNodeHost};
 use rumormill_protocol::Error;
 use rumormill_sweep::files::failed;
 
-use crate::{backends::fleet::VERSION, exit_code::SUCCESS, options::values};
+use crate::{backends::fleet::VERSION, exit_code::SUCCESS, option_values};
 
 #[derive(Debug, Args)]
 pub(crate) struct AgentArgs {
     /// Advance this host's clock (for testing)
-    #[arg(long, value_name = "TIME", default_value = "0s", value_parser = values::time)]
+    #[arg(long, value_name = "TIME", default_value = "0s", value_parser = option_values::time)]
     pub(crate) clock_ahead: Duration,
     /// Log filter in RUST_LOG syntax, passed by the coordinator
     #[arg(long, value_name = "FILTER")]

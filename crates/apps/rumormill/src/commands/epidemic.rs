@@ -15,7 +15,7 @@ use serde_json::json;
 
 use crate::{
     exit_code::SUCCESS,
-    options::values::{self, count_up_to},
+    option_values::{self, count_up_to},
     terminal::{Display, output},
 };
 
@@ -65,7 +65,7 @@ pub(crate) struct EpidemicArgs {
     #[arg(short, value_parser = count_up_to(MAX_COUNT))]
     k: Option<usize>,
     /// Random seed
-    #[arg(long, default_value_t = 1, value_parser = values::index::<u64>)]
+    #[arg(long, default_value_t = 1, value_parser = option_values::index::<u64>)]
     seed: u64,
     /// Number of epidemics to average
     #[arg(long, value_name = "R", default_value_t = 100, value_parser = count_up_to(MAX_COUNT))]

@@ -14,11 +14,13 @@ use rumormill_sweep::{Destination, SweepProgress, files::staging};
 use serde_json::{Value, json};
 
 use crate::{
+    backends::options::JobsOption,
     exit_code::{CHECK_FAILED, NOT_VALID, SUCCESS},
     monitor::Monitor,
+    option_values,
     options::{
-        JobsOption, OutputOptions, PrintOption, ScenarioOptions, Source, new_builder, reject_option,
-        set_if_given, thresholds, values,
+        OutputOptions, PrintOption, ScenarioOptions, Source, new_builder, reject_option, set_if_given,
+        thresholds,
     },
     terminal::{interruption, output},
 };
@@ -74,7 +76,7 @@ pub(crate) struct HuntArgs {
     ///
     /// Defaults to 1m, or 3m with a library or more than 100 nodes. With an explicit budget, the search
     /// continues after the first finding.
-    #[arg(long, value_name = "TIME", value_parser = values::time)]
+    #[arg(long, value_name = "TIME", value_parser = option_values::time)]
     budget: Option<Duration>,
     /// Invariants to check [default: all that apply]
     #[arg(long, value_name = "NAME,...", value_delimiter = ',')]

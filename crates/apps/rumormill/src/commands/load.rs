@@ -7,8 +7,7 @@ use rumormill_coordinator::{Registry, Variant, comparison};
 use rumormill_load::{LoadTest, STATE_KEYS, add_defaults};
 use rumormill_node::SyncStrategy;
 use rumormill_protocol::{Error, ParseNumberError, parse_number};
-use rumormill_results::Summary;
-use rumormill_results::format::pluralize;
+use rumormill_results::{Summary, units::pluralize};
 use rumormill_scenario::{Matrix, RUMORMILL, ScenarioBuilder, Trace, key};
 use rumormill_sweep::Destination;
 

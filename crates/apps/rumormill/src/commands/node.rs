@@ -14,7 +14,8 @@ use tokio::{net::TcpListener, runtime, select, sync::Notify};
 
 use crate::{
     exit_code::SUCCESS,
-    options::{ScenarioOptions, new_builder, values},
+    option_values,
+    options::{ScenarioOptions, new_builder},
     terminal::interruption,
 };
 
@@ -75,7 +76,7 @@ pub(crate) struct NodeArgs {
     #[arg(long, value_name = "HOST:PORT", value_delimiter = ',', num_args = 1..)]
     join: Vec<String>,
     /// Sync strategy, which should be the same on all nodes [default: delta]
-    #[arg(long, value_name = "NAME", value_parser = values::sync_strategy)]
+    #[arg(long, value_name = "NAME", value_parser = option_values::sync_strategy)]
     sync: Option<SyncStrategy>,
     /// Dictionary from `zstd --train`, which must be the same on all nodes
     #[arg(long, value_name = "FILE", help_heading = "Protocol")]

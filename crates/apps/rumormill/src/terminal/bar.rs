@@ -1,12 +1,10 @@
 //! The progress bar on standard error, which any thread may have to hide while it prints.
 
-use std::{
-    io,
-    sync::{Mutex, PoisonError},
-};
+use std::io;
 
 use console::Term;
 use indicatif::{ProgressBar, ProgressDrawTarget, TermLike, WeakProgressBar};
+use parking_lot::Mutex;
 
 const REDRAWS_PER_SECOND: u8 = 20;
 
@@ -16,7 +14,7 @@ static CURRENT: Mutex<Option<WeakProgressBar>> = Mutex::new(None);
 pub(super) fn show(bar: &ProgressBar) {
     let terminal = Box::new(Terminal(Term::buffered_stderr()));
     bar.set_draw_target(ProgressDrawTarget::term_like_with_hz(terminal, REDRAWS_PER_SECOND));
-    *CURRENT.lock().unwrap_or_else(PoisonError::into_inner) = Some(bar.downgrade());
+    *CURRENT.lock() = Some(bar.downgrade());
 }
 
 /// Hides the bar while `print` runs. The bar erases itself by counting lines, so any other output would leave
@@ -36,7 +34,7 @@ pub(super) fn erase() {
 }
 
 fn current() -> Option<ProgressBar> {
-    CURRENT.lock().unwrap_or_else(PoisonError::into_inner).as_ref()?.upgrade()
+    CURRENT.lock().as_ref()?.upgrade()
 }
 
 /// Leaves the cursor at the start of the bar's last line. indicatif leaves it in the last column, where the echo

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use rumormill_coordinator::{LiveStatus, LiveWrites, LoadLevel, MachineLoad};
-use rumormill_results::{format::write_rate, units};
+use rumormill_results::units::{self, write_rate};
 
 /// Samples in the bandwidth sparkline, at about one per second.
 const SPARKLINE_LENGTH: usize = 30;

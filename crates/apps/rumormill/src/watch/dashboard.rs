@@ -1,8 +1,9 @@
 //! Chooses the runs that the live page follows.
 
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Weak};
 
 use indicatif::ProgressBar;
+use parking_lot::Mutex;
 use rumormill_coordinator::{LiveRun, Variant};
 use rumormill_report::{
     Layout,
@@ -15,10 +16,7 @@ use rumormill_report::{
 use rumormill_results::{Conditions, Summary, SummaryKind, Threshold};
 use rumormill_scenario::{Boot, Case};
 
-use super::{
-    lock,
-    metrics::{self, Latencies},
-};
+use super::metrics::{self, Latencies};
 use crate::invocation;
 
 /// What a command has measured so far. Pages are rendered on request, so it costs nothing without a browser.
@@ -50,13 +48,13 @@ impl WatchedRun {
     }
 
     fn add_latencies_to(&self, sum: &mut Latencies) {
-        let state = LiveRun::lock(&self.state);
+        let state = self.state.lock();
         sum.add(&state.convergence, &state.detection);
         sum.add(&self.earlier.convergence, &self.earlier.detection);
     }
 
     fn has_data(&self) -> bool {
-        LiveRun::lock(&self.state).status.is_some()
+        self.state.lock().status.is_some()
     }
 }
 
@@ -105,7 +103,7 @@ impl Dashboard {
         let state = Arc::default();
         let handle = Arc::downgrade(&state);
 
-        let mut runs = lock(&self.runs);
+        let mut runs = self.runs.lock();
         let mut earlier = Latencies::default();
         for run in runs.extract_if(.., |run| run.variant == *variant && !run.is_running() && run.has_data()) {
             run.add_latencies_to(&mut earlier);
@@ -124,20 +122,20 @@ impl Dashboard {
 
         // A search doesn't know how many steps it has left.
         let done = self.progress.position() as f64 / self.progress.length().unwrap_or(1) as f64;
-        let summary = lock(&self.summary).clone();
+        let summary = self.summary.lock().clone();
         let done = (summary.kind == SummaryKind::Runs).then_some(done);
         live_page(&header, done, &live_step_charts(&summary), &timeline)
     }
 
     pub(crate) fn update_summary(&self, summary: &Summary) {
-        lock(&self.summary).clone_from(summary);
+        self.summary.lock().clone_from(summary);
     }
 
     /// The history of the variant's oldest run in progress, or else of a finished one.
     fn track(&self, variant: &str) -> Track {
-        let runs = lock(&self.runs);
+        let runs = self.runs.lock();
         let followed = runs.iter().filter(|run| run.variant == *variant).min_by_key(|run| !run.is_running());
-        let state = followed.map(|run| LiveRun::lock(&run.state).clone()).unwrap_or_default();
+        let state = followed.map(|run| run.state.lock().clone()).unwrap_or_default();
 
         Track {
             variant: variant.to_owned(),
@@ -153,11 +151,11 @@ impl Dashboard {
     /// The gauges of each variant's oldest run in progress and the latencies of all its runs, in the Prometheus
     /// text format.
     pub(super) fn metrics(&self) -> String {
-        let runs = lock(&self.runs);
+        let runs = self.runs.lock();
         let mut exposition = Exposition::default();
         for variant in &self.variants {
             let followed = runs.iter().find(|run| run.variant == *variant && run.is_running());
-            if let Some(status) = followed.and_then(|run| LiveRun::lock(&run.state).status.clone()) {
+            if let Some(status) = followed.and_then(|run| run.state.lock().status.clone()) {
                 metrics::add(&mut exposition, &self.header.scenario, variant, &status);
             }
 

@@ -7,10 +7,11 @@
 use std::{
     io,
     net::{SocketAddr, UdpSocket},
-    sync::{Arc, Mutex, Weak},
+    sync::{Arc, Weak},
     time::{Duration, Instant},
 };
 
+use parking_lot::Mutex;
 use rumormill_local::SpareSockets;
 use rumormill_net::MAX_PACKET_BYTES;
 use rumormill_protocol::{Error, NodeId};
@@ -19,7 +20,6 @@ use serde::{Deserialize, Serialize};
 use super::{AgentClock, REPORT_INTERVAL_NS};
 use crate::{
     clock::{OffsetEstimate, OffsetEstimator},
-    lock,
     message::{PathError, ProbeAddresses, ProbePlan},
     spawn,
 };
@@ -142,25 +142,25 @@ impl ProbeThread {
 
     /// Whether all hellos have arrived and the clock offset is known.
     pub(super) fn is_ready(&self) -> bool {
-        self.unreachable_agents().is_empty() && !lock(&self.0).needs_first_samples()
+        self.unreachable_agents().is_empty() && !self.0.lock().needs_first_samples()
     }
 
     /// Returns the agents whose hellos have not all arrived intact.
     pub(super) fn unreachable_agents(&self) -> Vec<(usize, PathError)> {
-        let state = lock(&self.0);
+        let state = self.0.lock();
         let own = state.plan.listeners[state.plan.own_index];
         let others = state.hellos.iter().enumerate().filter(|(agent, _)| *agent != state.plan.own_index);
         others.filter_map(|(agent, hellos)| Some((agent, hellos.error(own)?))).collect()
     }
 
     pub(super) fn first_nodes(&self) -> Vec<NodeId> {
-        lock(&self.0).plan.first_nodes.clone()
+        self.0.lock().plan.first_nodes.clone()
     }
 
     /// Returns the reference clock minus this agent's, with an error bound that holds until the next report,
     /// or `None` before the first response.
     pub(super) fn reference(&self) -> Option<OffsetEstimate> {
-        let state = lock(&self.0);
+        let state = self.0.lock();
         if state.plan.own_index == REFERENCE {
             return Some(OffsetEstimate::default());
         }
@@ -168,7 +168,7 @@ impl ProbeThread {
     }
 
     pub(super) fn stop_hellos(&self) {
-        lock(&self.0).highest = None;
+        self.0.lock().highest = None;
     }
 }
 
@@ -179,12 +179,12 @@ fn serve(listener: &UdpSocket, state: &Weak<Mutex<ProbeState>>) {
     while let Some(state) = state.upgrade() {
         let left = next_tick.saturating_duration_since(Instant::now());
         if left.is_zero() {
-            lock(&state).tick();
+            state.lock().tick();
             next_tick = Instant::now() + TICK;
         } else if let Ok((length, source)) =
             listener.set_read_timeout(Some(left)).and_then(|()| listener.recv_from(&mut buffer))
         {
-            lock(&state).receive(source, &buffer[..length]);
+            state.lock().receive(source, &buffer[..length]);
         }
     }
 }

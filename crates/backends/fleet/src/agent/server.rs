@@ -18,11 +18,11 @@ use tracing::info;
 
 use super::{
     AgentClock, LaunchParams, NodeHost,
-    address::own_address,
     probes::{self, ProbeThread},
     running::RunningAgent,
 };
 use crate::{
+    address::own_address,
     inputs,
     location::ProcessLocation,
     message::{AgentRequest, AgentSetup, ProbePlan, Reply},

@@ -3,7 +3,7 @@
 use std::{
     io::{self, BufRead, BufReader, Read, Write},
     sync::{
-        Arc, Mutex, MutexGuard, OnceLock,
+        Arc, OnceLock,
         atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering::Relaxed},
         mpsc::{self, Receiver, RecvTimeoutError, Sender, SyncSender},
     },
@@ -11,6 +11,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use parking_lot::{Mutex, MutexGuard};
 use rumormill_coordinator::MAX_OUTAGE;
 use rumormill_protocol::Error;
 use tracing::debug;
@@ -21,7 +22,6 @@ use crate::{
     clock::OffsetEstimator,
     frame,
     last_input::LastInput,
-    lock,
     message::{AgentRequest, Reply},
     pipe::AgentProcess,
     spawn,
@@ -189,7 +189,7 @@ impl Connection {
     }
 
     pub(super) fn upload_progress(&self) -> UploadProgress {
-        *lock(&self.shared.copy)
+        *self.shared.copy.lock()
     }
 
     /// Whether the ping sent at `sent_ns` is unanswered and still worth waiting for.
@@ -212,7 +212,7 @@ impl Connection {
 
     /// The estimator for the agent's clock offset from the coordinator.
     pub(super) fn clock(&self) -> MutexGuard<'_, OffsetEstimator> {
-        lock(&self.shared.clock)
+        self.shared.clock.lock()
     }
 }
 
@@ -271,7 +271,7 @@ impl AgentReader {
         let log = |line: &str| (self.log)(&format!("{}: {line}", self.name));
         if let Some(program) = &self.program {
             self.await_output(&mut output)?;
-            program.deliver(&mut input, &mut output, log, |copy| *lock(&self.shared.copy) = copy)?;
+            program.deliver(&mut input, &mut output, log, |copy| *self.shared.copy.lock() = copy)?;
         }
 
         let epoch = self.epoch.clone();
@@ -322,7 +322,7 @@ impl AgentReader {
         self.shared.is_open.store(true, Relaxed);
         if let Some((sent_ns, epoch)) = sent_ns.zip(self.epoch.get()) {
             let received_ns = epoch.elapsed().as_nanos() as u64;
-            lock(&self.shared.clock).add(sent_ns, clock_ns, received_ns);
+            self.shared.clock.lock().add(sent_ns, clock_ns, received_ns);
             self.shared.answered_ping_ns.fetch_max(sent_ns, Relaxed);
         }
     }

@@ -1,10 +1,10 @@
 //! An advisory directory lock, which the OS releases when the process exits, even on `SIGKILL`.
 
-use std::{fs::File, io, os::unix::fs::MetadataExt, path::Path};
-
-use rustix::{
-    fs::{FlockOperation, flock},
-    io::Errno,
+use std::{
+    fs::{File, TryLockError},
+    io,
+    os::unix::fs::MetadataExt,
+    path::Path,
 };
 
 /// A lock that is released when this value is dropped.
@@ -18,8 +18,8 @@ impl Lock {
     /// Locks a directory. Returns `None` if another process holds the lock.
     pub fn try_acquire(path: &Path) -> io::Result<Option<Self>> {
         let directory = File::open(path)?;
-        match flock(&directory, FlockOperation::NonBlockingLockExclusive) {
-            Err(Errno::WOULDBLOCK) => Ok(None),
+        match directory.try_lock() {
+            Err(TryLockError::WouldBlock) => Ok(None),
             // Some network file systems can't lock directories, so carry on unprotected.
             locked => Ok(Some(Self { directory, is_held: locked.is_ok() })),
         }

@@ -1,7 +1,8 @@
 //! The machine's memory, and the limits on this process's use of it.
 
-use std::{fs, hint::black_box, path::Path};
+use std::{hint::black_box, path::Path};
 
+use procfs_core::{FromRead, process::StatM};
 use rustix::{
     param::page_size,
     process::{Resource, getrlimit},
@@ -9,6 +10,8 @@ use rustix::{
 use sysinfo::System;
 
 use super::{cgroup, kernel::read_number};
+
+const STATM: &str = "/proc/self/statm";
 
 /// The memory that we assume is available if the system doesn't report it: half of a small laptop's.
 pub(super) const ASSUMED_AVAILABLE_BYTES: u64 = 4_000_000_000;
@@ -42,18 +45,7 @@ pub(super) fn has_room_for(bytes: u64) -> bool {
 
 /// The memory that this process occupies, if the system reports it. This is cheap to read.
 pub(super) fn resident_bytes() -> Option<u64> {
-    statm_bytes().map(|[_, resident, ..]| resident)
-}
-
-/// The first fields of `/proc/self/statm`, in bytes: size, resident, shared, text, lib and data.
-fn statm_bytes() -> Option<[u64; 6]> {
-    let text = fs::read_to_string("/proc/self/statm").ok()?;
-    let mut fields = text.split(' ');
-    let mut bytes = [0; 6];
-    for field in &mut bytes {
-        *field = fields.next()?.parse::<u64>().ok()? * page_size() as u64;
-    }
-    Some(bytes)
+    Some(StatM::from_file(STATM).ok()?.resident * page_size() as u64)
 }
 
 fn available_bytes_within(limit_bytes: Option<u64>) -> Option<u64> {
@@ -76,8 +68,10 @@ fn tightest(machine_bytes: Option<u64>, headroom_bytes: u64) -> Option<u64> {
 /// other mappings count in full: the code, and the 64 MB that glibc reserves for each thread that calls `malloc`.
 fn address_space_headroom_bytes() -> Option<u64> {
     let limit_bytes = getrlimit(Resource::As).current?;
-    let [size, resident, shared, _, _, data] = statm_bytes().unwrap_or_default();
-    let used_bytes = size.saturating_sub(data) + resident.saturating_sub(shared);
+    let used_pages = StatM::from_file(STATM).map_or(0, |pages| {
+        pages.size.saturating_sub(pages.data) + pages.resident.saturating_sub(pages.shared)
+    });
+    let used_bytes = used_pages * page_size() as u64;
     Some(limit_bytes.saturating_sub(used_bytes + ARENA_BYTES))
 }
 
@@ -121,6 +115,7 @@ fn cgroup_headroom_bytes(group: &Path) -> Option<u64> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::fs;
 
     #[test]
     fn a_limit_never_raises_the_available_memory() {

@@ -1,9 +1,6 @@
 //! The state of a run in progress, which other threads can read.
 
-use std::{
-    sync::{Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::time::Duration;
 
 use rumormill_results::{FaultReport, Histogram, TimeSeries};
 use rumormill_scenario::Case;
@@ -30,11 +27,6 @@ pub struct LiveRun {
 }
 
 impl LiveRun {
-    /// Locks a shared run. Readers should only copy it, because the run waits for them.
-    pub fn lock(shared: &Mutex<Self>) -> MutexGuard<'_, Self> {
-        shared.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Schedules a measurement whose warm-up begins `delay` after the end of the series.
     pub(crate) fn plan(&mut self, case: &Case, delay: Duration) {
         let start_seconds = self.series.seconds() + (delay + case.phases.warm_up).as_secs_f64();

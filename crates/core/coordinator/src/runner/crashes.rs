@@ -7,7 +7,7 @@ use rumormill_recorder::Recorder;
 use rumormill_results::{Phase, Problem, Run, Severity::Invalid, code, metric};
 use rumormill_scenario::Case;
 
-use super::{BootedCluster, COLLECT_INTERVAL, Runner, ending_of};
+use super::{COLLECT_INTERVAL, Runner, booted::BootedCluster, ending_of};
 use crate::{dispatch::Dispatcher, stop::Abort};
 
 /// How many protocol periods without deltas make a cluster idle.

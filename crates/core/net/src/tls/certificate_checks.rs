@@ -4,11 +4,9 @@
 //! fifth of a handshake's cost. Names, validity periods and handshake signatures are still checked every
 //! time.
 
-use std::{
-    collections::BTreeSet,
-    sync::{Mutex, MutexGuard, PoisonError},
-};
+use std::collections::BTreeSet;
 
+use parking_lot::Mutex;
 use ring::digest::{Context, SHA256, SHA256_OUTPUT_LEN};
 use rustls::{
     crypto::WebPkiSupportedAlgorithms,
@@ -35,12 +33,6 @@ struct CachingVerifier {
     valid: Mutex<BTreeSet<Fingerprint>>,
 }
 
-impl CachingVerifier {
-    fn valid(&self) -> MutexGuard<'_, BTreeSet<Fingerprint>> {
-        self.valid.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
 impl SignatureVerificationAlgorithm for CachingVerifier {
     fn verify_signature(
         &self,
@@ -49,12 +41,12 @@ impl SignatureVerificationAlgorithm for CachingVerifier {
         signature: &[u8],
     ) -> Result<(), InvalidSignature> {
         let fingerprint = fingerprint([public_key, message, signature]);
-        if self.valid().contains(&fingerprint) {
+        if self.valid.lock().contains(&fingerprint) {
             return Ok(());
         }
         ED25519.verify_signature(public_key, message, signature)?;
 
-        let mut valid = self.valid();
+        let mut valid = self.valid.lock();
         if valid.len() >= MAX_CACHED {
             valid.clear();
         }

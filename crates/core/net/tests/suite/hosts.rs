@@ -15,7 +15,7 @@ fn pair() -> World {
     world.emit(0, [connect(1)]);
     world.emit(1, [connect(0)]);
     world.run_until(at(1.0));
-    assert_eq!((world.hosts[0].open_connections(), world.hosts[1].open_connections()), (1, 1));
+    assert_eq!((world.hosts[0].pool_counts().up, world.hosts[1].pool_counts().up), (1, 1));
     world
 }
 
@@ -23,16 +23,16 @@ fn pair() -> World {
 fn both_ends_report_a_connection_once() {
     let mut world = World::new(2);
     world.emit(0, [connect(1)]);
-    assert_eq!(world.hosts[0].pending_connections(), 1);
+    assert_eq!(world.hosts[0].pool_counts().pending, 1);
 
     world.run_until(at(1.0));
     for (node, peer) in [(0, 1), (1, 0)] {
         assert_eq!(world.link_events(node, peer, ConnectionEvent::Up), 1);
         assert_eq!(world.link_events(node, peer, ConnectionEvent::Down), 0);
-        assert_eq!(world.hosts[node].open_connections(), 1);
+        assert_eq!(world.hosts[node].pool_counts().up, 1);
         assert_eq!(world.hosts[node].traffic_counters().handshakes_failed, 0);
     }
-    assert_eq!(world.hosts[0].pending_connections(), 0);
+    assert_eq!(world.hosts[0].pool_counts().pending, 0);
     assert_eq!((world.hosts[0].traffic_counters().dials, world.hosts[1].traffic_counters().dials), (1, 0));
 }
 
@@ -44,7 +44,7 @@ fn a_message_without_a_connection_dials_and_arrives() {
     world.run_until(at(1.0));
     assert_eq!(world.received_notes(1, 0), notes, "one datagram, and one message that is too large for it");
     world.run_until(at(40.0));
-    assert_eq!(world.hosts[0].open_connections(), 0, "the connection is not pinned");
+    assert_eq!(world.hosts[0].pool_counts().up, 0, "the connection is not pinned");
     assert_eq!(world.link_events(1, 0, ConnectionEvent::Down), 1);
 }
 
@@ -89,7 +89,7 @@ fn dial_times_out_after_three_seconds() {
     world.run_until(at(3.01));
     assert_eq!(world.link_events(0, 1, ConnectionEvent::DialFailed), 1);
     assert_eq!(world.hosts[0].traffic_counters().handshakes_failed, 1);
-    assert_eq!(world.hosts[0].messages_dropped(), 1);
+    assert_eq!(world.hosts[0].pool_counts().dropped, 1);
 
     world.run_until(at(60.0));
     assert_eq!(world.link_events(0, 1, ConnectionEvent::DialFailed), 1, "unpinned peers are not redialed");
@@ -115,7 +115,7 @@ fn a_handshake_with_lost_confirmation_is_repeated() {
 
     world.isolated.clear();
     world.run_until(at(10.0));
-    assert_eq!((world.hosts[0].open_connections(), world.hosts[1].open_connections()), (1, 1));
+    assert_eq!((world.hosts[0].pool_counts().up, world.hosts[1].pool_counts().up), (1, 1));
 }
 
 #[test]
@@ -127,13 +127,13 @@ fn silent_peer_times_out_and_is_redialed() {
     world.isolated.insert(1);
     world.run_until(world.now + IDLE + Duration::from_secs(1));
     assert_eq!(world.link_events(0, 1, ConnectionEvent::Down), downs + 1);
-    assert_eq!(world.hosts[0].pending_connections(), 1);
+    assert_eq!(world.hosts[0].pool_counts().pending, 1);
 
     world.isolated.clear();
     world.run_until(world.now + Duration::from_secs(10));
     // Both dial again, possibly at the same time.
     assert!(world.link_events(0, 1, ConnectionEvent::Up) > ups);
-    assert_eq!((world.hosts[0].open_connections(), world.hosts[1].open_connections()), (1, 1));
+    assert_eq!((world.hosts[0].pool_counts().up, world.hosts[1].pool_counts().up), (1, 1));
 }
 
 #[test]
@@ -259,10 +259,10 @@ fn node_at_connection_limit_neither_dials_nor_accepts() {
     world.emit(0, [connect(2)]);
     world.emit(3, [connect(1)]);
     world.run_until(at(1.0));
-    assert_eq!((world.hosts[0].open_connections(), world.hosts[0].traffic_counters().dials), (1, 1));
+    assert_eq!((world.hosts[0].pool_counts().up, world.hosts[0].traffic_counters().dials), (1, 1));
     assert_eq!(
         (world.link_events(0, 2, ConnectionEvent::DialFailed), world.link_events(3, 1, ConnectionEvent::Up)),
         (1, 0)
     );
-    assert_eq!((world.hosts[1].open_connections(), world.hosts[3].traffic_counters().dials), (1, 1));
+    assert_eq!((world.hosts[1].pool_counts().up, world.hosts[3].traffic_counters().dials), (1, 1));
 }

@@ -7,7 +7,7 @@ use rumormill_results::{CensoredHistogram, Metric, Run, metric};
 
 use crate::truth::ZoneMap;
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct ZoneTimes {
     zones: ZoneMap,
     /// By zone of the receiver, then by zone of the origin. The key `None` has the times from all origins.

@@ -31,11 +31,7 @@ pub struct CounterSnapshot {
 impl CounterSnapshot {
     /// The traffic of all nodes together.
     pub(crate) fn total(&self) -> TrafficCounters {
-        let mut total = TrafficCounters::default();
-        for node in &self.nodes {
-            total.add(&node.traffic_counters);
-        }
-        total
+        self.nodes.iter().map(|node| &node.traffic_counters).sum()
     }
 
     /// The traffic of each node since an earlier snapshot.

@@ -17,7 +17,6 @@ use rumormill_protocol::{Dot, Key, KeyExpiry, NodeId, NodeSet, Time, is_multi_wr
 use rumormill_scenario::Case;
 
 use super::{Generations, GroundTruth, WriteRequest, Writes};
-use crate::InitialState;
 
 /// How long any protocol has to keep a tombstone, so that it reaches every node.
 const SPREADING_TIME: Duration = Duration::from_secs(5);
@@ -78,17 +77,17 @@ struct RequiredVersion {
 }
 
 impl ExpectedKeys {
-    pub(crate) fn new(case: &Case, start: &InitialState) -> Self {
+    pub(crate) fn new(case: &Case, nodes: usize, versions: &[u64], keys: &[Arc<BTreeSet<Key>>]) -> Self {
         let mut writers = Vec::new();
-        writers.resize_with(start.nodes, WriterKeys::default);
+        writers.resize_with(nodes, WriterKeys::default);
         for node in case.plan().stopped_nodes() {
             if let Some(writer) = writers.get_mut(node.index()) {
                 writer.remaining_stops += 1;
             }
         }
 
-        for (index, (writer, &version)) in writers.iter_mut().zip(&start.initial_versions).enumerate() {
-            writer.initial_keys = start.initial_keys.get(index).cloned().unwrap_or_default();
+        for (index, (writer, &version)) in writers.iter_mut().zip(versions).enumerate() {
+            writer.initial_keys = keys.get(index).cloned().unwrap_or_default();
             if index < case.cluster.nodes && version > 0 {
                 writer.record_write(version);
             }

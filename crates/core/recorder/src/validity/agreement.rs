@@ -6,9 +6,8 @@ use rumormill_protocol::{NodeId, subject::Timing};
 use rumormill_results::{
     Details, Problem,
     Severity::Warning,
-    format::pluralize,
     metric, problem_if,
-    units::{count, duration_us},
+    units::{count, duration_us, pluralize},
 };
 use rumormill_scenario::{Case, FaultKind, PlannedFault};
 

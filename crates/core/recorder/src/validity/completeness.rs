@@ -4,10 +4,8 @@ use rumormill_protocol::{NodeId, Observations, RejectReason};
 use rumormill_results::{
     Problem,
     Severity::{Invalid, Warning},
-    code,
-    format::pluralize,
-    metric, problem_if,
-    units::count,
+    code, metric, problem_if,
+    units::{count, pluralize},
 };
 
 use super::Facts;

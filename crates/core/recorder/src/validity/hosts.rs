@@ -1,31 +1,21 @@
 //! Validity checks for fleets (clusters that span several processes or hosts): slow hosts, late actions and
 //! real packet loss.
 
-use std::mem;
-
 use rumormill_results::{
     AgentResult, FleetResult, LostPackets, Metric, Problem,
     Severity::{Delayed, Invalid, Warning},
     code, problem_if,
-    text::list,
     units::{count, duration_us, percent},
 };
-use rumormill_scenario::Mode;
 use statrs::distribution::{Binomial, DiscreteCDF};
 
-use super::{
-    Facts, LAG_SATURATED_US, LAG_WARNING_US,
-    machine::{Machine, MachineRule},
-};
+use super::{Facts, LAG_SATURATED_US, LAG_WARNING_US};
 
 /// Significance level of the packet loss test, across all hosts.
 const SIGNIFICANCE: f64 = 0.001;
 
 /// A host is singled out if its loss exceeds that of the others by this factor.
 const OUTLIER_FACTOR: f64 = 1.5;
-
-/// The most hosts that a message lists by name, in addition to the worst one.
-const MAX_NAMED_HOSTS: usize = 4;
 
 pub(super) fn lost_host(agent: &AgentResult) -> Option<Problem> {
     let problem = problem_if!(
@@ -39,50 +29,6 @@ pub(super) fn lost_host(agent: &AgentResult) -> Option<Problem> {
         agent.lost_reason.as_deref().unwrap_or_default()
     );
     Some(Problem { ends_run: true, ..problem? })
-}
-
-/// Applies `rules` to every host and returns the worst host's problems, listing other hosts with the same
-/// status.
-pub(super) fn worst_problems(fleet: &FleetResult, rules: &[MachineRule]) -> Vec<Problem> {
-    let mut affected = Vec::new();
-    for agent in &fleet.agents {
-        let machine = Machine {
-            mode: Mode::Hosts,
-            nodes: agent.nodes,
-            lag_p99_us: agent.scheduler_lag_us.p99,
-            usage: &agent.load,
-        };
-        let problems: Vec<_> = rules.iter().filter_map(|rule| rule(machine)).collect();
-        if let Some(status) = problems.iter().map(|problem| problem.severity.status()).max() {
-            affected.push((status, agent, problems));
-        }
-    }
-
-    affected.sort_by_key(|(status, agent, _)| (*status, agent.scheduler_lag_us.p99));
-    let Some((worst_status, worst, mut problems)) = affected.pop() else { return Vec::new() };
-    affected.retain(|(status, ..)| *status == worst_status);
-    let mut other_hosts: Vec<_> = affected.iter().map(|(_, agent, _)| agent.name.clone()).collect();
-    other_hosts.sort();
-
-    let mut others = match other_hosts.len() {
-        0 => String::new(),
-        1..=MAX_NAMED_HOSTS => format!(" This also affects {}.", list(&other_hosts)),
-        more => format!(" This also affects {more} other hosts."),
-    };
-    for problem in &mut problems {
-        problem.text = format!("On {}: {}", worst.name, problem.text);
-        // Only the first of the worst problems names the other hosts.
-        if problem.severity.status() == worst_status {
-            problem.text += &mem::take(&mut others);
-        }
-    }
-    problems
-}
-
-/// The host with the longest stall.
-pub(super) fn stalled(fleet: &FleetResult) -> Option<&str> {
-    let agent = fleet.agents.iter().max_by_key(|agent| agent.stall_us_max)?;
-    (agent.stall_us_max > 0).then_some(&agent.name)
 }
 
 /// Warns if the clock uncertainty exceeds a latency that users compare. Only those latencies are marked, so

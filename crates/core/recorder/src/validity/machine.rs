@@ -1,17 +1,18 @@
 //! Validity checks for the machine running real (not simulated) nodes: CPU, memory, stalls and kernel drops.
 
+use std::mem;
+
 use rumormill_results::{
-    MachineUsage, Metric, Phase, Problem,
+    FleetResult, MachineUsage, Metric, Phase, Problem,
     Severity::{Delayed, Saturated, Warning},
-    Statistic, code,
-    format::pluralize,
-    metric, problem_if,
-    units::{count, duration_us, percent},
+    Statistic, code, metric, problem_if,
+    text::list,
+    units::{count, duration_us, percent, pluralize},
 };
 use rumormill_scenario::Mode;
 
 use super::{
-    Facts, MAX_ERROR, hosts,
+    Facts, MAX_ERROR,
     stall::{StallEffect, longest_stall},
 };
 
@@ -73,7 +74,7 @@ pub(super) fn problems(facts: &Facts<'_>) -> Vec<Problem> {
         return Vec::from_iter(kernel_drops(facts).filter(|_| !machine.mode.is_simulated()));
     }
     let apply = |rules: &[MachineRule]| match facts.hosts() {
-        Some(fleet) => hosts::worst_problems(fleet, rules),
+        Some(fleet) => worst_problems(fleet, rules),
         None => rules.iter().filter_map(|rule| rule(machine)).collect(),
     };
 
@@ -103,7 +104,7 @@ pub(super) fn problems(facts: &Facts<'_>) -> Vec<Problem> {
 
 fn long_stall(facts: &Facts<'_>) -> Option<Problem> {
     let stalled = facts.stall()?.describe();
-    let host = facts.hosts().and_then(hosts::stalled).map(|host| format!(" on {host}")).unwrap_or_default();
+    let host = facts.hosts().and_then(stalled_host).map(|host| format!(" on {host}")).unwrap_or_default();
     let text = format!(
         "A process{host} {stalled}. This inflates latencies and may have caused false suspicions. \
          {STALL_HINT}"
@@ -295,4 +296,51 @@ pub(super) fn rounded_down(nodes: f64) -> u64 {
     let nodes = nodes as u64;
     let step = 10u64.pow(nodes.checked_ilog10().unwrap_or(0).saturating_sub(1));
     nodes / step * step
+}
+
+/// The most hosts that a message lists by name, in addition to the worst one.
+const MAX_NAMED_HOSTS: usize = 4;
+
+/// Applies `rules` to every host and returns the worst host's problems, listing other hosts with the same
+/// status.
+pub(super) fn worst_problems(fleet: &FleetResult, rules: &[MachineRule]) -> Vec<Problem> {
+    let mut affected = Vec::new();
+    for agent in &fleet.agents {
+        let machine = Machine {
+            mode: Mode::Hosts,
+            nodes: agent.nodes,
+            lag_p99_us: agent.scheduler_lag_us.p99,
+            usage: &agent.load,
+        };
+        let problems: Vec<_> = rules.iter().filter_map(|rule| rule(machine)).collect();
+        if let Some(status) = problems.iter().map(|problem| problem.severity.status()).max() {
+            affected.push((status, agent, problems));
+        }
+    }
+
+    affected.sort_by_key(|(status, agent, _)| (*status, agent.scheduler_lag_us.p99));
+    let Some((worst_status, worst, mut problems)) = affected.pop() else { return Vec::new() };
+    affected.retain(|(status, ..)| *status == worst_status);
+    let mut other_hosts: Vec<_> = affected.iter().map(|(_, agent, _)| agent.name.clone()).collect();
+    other_hosts.sort();
+
+    let mut others = match other_hosts.len() {
+        0 => String::new(),
+        1..=MAX_NAMED_HOSTS => format!(" This also affects {}.", list(&other_hosts)),
+        more => format!(" This also affects {more} other hosts."),
+    };
+    for problem in &mut problems {
+        problem.text = format!("On {}: {}", worst.name, problem.text);
+        // Only the first of the worst problems names the other hosts.
+        if problem.severity.status() == worst_status {
+            problem.text += &mem::take(&mut others);
+        }
+    }
+    problems
+}
+
+/// The host with the longest stall.
+fn stalled_host(fleet: &FleetResult) -> Option<&str> {
+    let agent = fleet.agents.iter().max_by_key(|agent| agent.stall_us_max)?;
+    (agent.stall_us_max > 0).then_some(&agent.name)
 }

@@ -5,10 +5,8 @@ use rumormill_protocol::{NodeId, idle_connections};
 use rumormill_results::{
     Metric, Problem, QueueDepths, Run,
     Severity::Warning,
-    TransportCounts, code,
-    format::pluralize,
-    metric, problem_if, raise, try_warm_up,
-    units::{bytes, count, duration_us, percent},
+    TransportCounts, code, metric, problem_if, raise, try_warm_up,
+    units::{bytes, count, duration_us, percent, pluralize},
 };
 use rumormill_scenario::{Case, TYPICAL_CPU_PER_PACKET};
 

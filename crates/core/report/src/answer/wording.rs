@@ -10,7 +10,7 @@ mod thresholds;
 
 use itertools::Itertools;
 use rumormill_results::{
-    Conditions, Parameter, Status, Summary, SummaryKind, Unit, format::time, metric, text::list,
+    Conditions, Parameter, Status, Summary, SummaryKind, Unit, metric, text::list, units::time,
 };
 
 use self::phrases::{amount, subject};

@@ -1,9 +1,8 @@
 //! The scoreboard has a column per metric, in which each row has its value above a histogram or else a bar.
 
 use rumormill_results::{
-    Better, Histogram, Histograms, Metric, Report, Row, Statistic, Summary,
-    format::{NO_VALUE, pluralize},
-    metric, units,
+    Better, Histogram, Histograms, Metric, Report, Row, Statistic, Summary, metric,
+    units::{self, NO_VALUE, pluralize},
 };
 use rumormill_scenario::key;
 

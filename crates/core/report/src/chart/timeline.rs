@@ -5,7 +5,7 @@ mod panels;
 
 use rumormill_results::{
     FaultReport, Peak, Phase, Report, Run, SampledRate, SeriesInterval, Summary, Threshold, Unit, downsample,
-    format::{NO_VALUE, short_number},
+    units::{NO_VALUE, short_number},
 };
 use serde_json::json;
 

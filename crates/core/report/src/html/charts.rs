@@ -2,7 +2,7 @@
 
 use maud::{Html, html};
 
-use crate::chart::{Chart, Drawing, Size, color};
+use crate::chart::{Chart, Drawing, Size, Timeline, color};
 
 /// The width inside one of `abreast` cards on a wide page, in CSS pixels. The lengths are those of `style.css`.
 pub(super) fn card_width(abreast: usize) -> f64 {
@@ -57,4 +57,8 @@ fn drawing(chart: &Chart) -> Html {
         (Html::from_already_escaped(chart.svg.finish(&chart.title)))
         p.note { (chart.captions.join(" ")) }
     }
+}
+
+pub(super) fn timeline(timeline: &Timeline) -> Html {
+    chart_card(&|size| timeline.draw(size), Size { width: card_width(1), height: 0.0 })
 }

@@ -3,7 +3,10 @@
 use maud::html;
 use rumormill_results::{Unit, units};
 
-use super::{Page, blocks_card, charts::chart_grid, report};
+use super::{
+    Page, blocks_card,
+    charts::{self, chart_grid},
+};
 use crate::{
     chart::{Drawing, Timeline},
     layout::{Block, Layout, Table},
@@ -27,7 +30,7 @@ pub fn live_page(layout: &Layout, done: Option<f64>, charts: &[Drawing<'_>], tim
     table.column(["live", "nodes"], latest().map(|at| Some(units::count(at?.nodes_up))));
 
     // An update matches elements by their position, so these keep their places while they are empty.
-    let body = html! { div { (report::timeline(timeline)) } div { (chart_grid(charts)) } };
+    let body = html! { div { (charts::timeline(timeline)) } div { (chart_grid(charts)) } };
     let percent = done.map(|done| format!(" {:.0}%", 100.0 * done)).unwrap_or_default();
     let progress = Some(html! { progress value=[done] {} (percent) });
     Page { lead: blocks_card(&[Block::Table(table)]), body, progress, ..Page::default() }.render(layout)

@@ -6,7 +6,7 @@ use rumormill_results::{Metric, Parameter, Report, Summary, metric, redact_line}
 
 use super::{
     Page, blocks_card,
-    charts::{card_width, chart_card, chart_grid},
+    charts::{card_width, chart_card, chart_grid, timeline},
     choices::choices,
     figures::{bytes_card, cards, scoreboard},
     folded,
@@ -145,10 +145,6 @@ fn load_page(summary: &Summary, layout: &Layout) -> Page {
     let steps: Vec<_> = all_steps(summary).filter(|_| summary.load_tests().len() > 1).collect();
     let folds = folded("Steps", blocks_card(&steps));
     Page { lead: chart_grid(&charts), body: blocks_card(&layout.blocks), folds, ..Page::default() }
-}
-
-pub(super) fn timeline(timeline: &Timeline) -> Html {
-    chart_card(&|size| timeline.draw(size), Size { width: card_width(1), height: 0.0 })
 }
 
 fn histograms(report: &Report, answer: &Answer<'_>) -> Html {

@@ -8,7 +8,7 @@ use rumormill_results::{
     text::shell_word,
 };
 
-use super::{figures::cards, notices, packed::pack, prose, report::timeline, tone_class};
+use super::{charts::timeline, figures::cards, notices, packed::pack, prose, tone_class};
 use crate::{
     Answer, Layout,
     chart::Timeline,

@@ -1,8 +1,9 @@
 //! Everything that was measured, for `--all-metrics` and the end of the HTML report.
 
+use console::measure_text_width as width;
 use rumormill_results::{
-    Environment, FaultReport, Metric, Optimization, Report, Row, Run, Summary, Unit, format::NO_VALUE,
-    format::pluralize, metric, text::width, units,
+    Environment, FaultReport, Metric, Optimization, Report, Row, Run, Summary, Unit, metric,
+    units::{self, NO_VALUE, pluralize},
 };
 
 use super::{Block, Fact, Table, with_warning_markers, zones};

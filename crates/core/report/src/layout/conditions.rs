@@ -4,11 +4,9 @@ use std::iter;
 
 use itertools::Itertools;
 use rumormill_results::{
-    Conditions, Network, Row, Summary,
-    format::{age, bits, bytes, percent, short_number, time},
-    metric,
+    Conditions, Network, Row, Summary, metric,
     text::{capitalize, list},
-    units,
+    units::{self, age, short_bits, short_bytes, short_number, short_percent, time},
 };
 use rumormill_scenario::{MAX_REAL_FULL_STATE_NODES, PRESET_AGE, PlannedFault, Setting, key, presets};
 
@@ -305,7 +303,7 @@ fn network(clusters: &[&Conditions]) -> String {
     parts.push(format!("{} {added}latency", latency.as_deref().unwrap_or("no")));
     parts
         .extend(nonzero_range(all(|network| &network.jitter_seconds), time).map(|jitter| jitter + " jitter"));
-    let loss = nonzero_range(all(|network| &network.loss), percent);
+    let loss = nonzero_range(all(|network| &network.loss), short_percent);
     parts.push(format!("{} {added}loss", loss.as_deref().unwrap_or("no")));
 
     let up = link_rates(networks.iter().flat_map(|network| &network.up_bits_per_second));
@@ -320,7 +318,7 @@ fn network(clusters: &[&Conditions]) -> String {
 
 /// `None` if all links are unlimited.
 fn link_rates<'a>(mut rates: impl Iterator<Item = &'a Option<u64>> + Clone) -> Option<String> {
-    let limited = range(rates.clone().flatten().map(|rate| *rate as f64), bits)?;
+    let limited = range(rates.clone().flatten().map(|rate| *rate as f64), short_bits)?;
     Some(if rates.any(Option::is_none) { limited + " or unlimited" } else { limited })
 }
 
@@ -343,7 +341,7 @@ fn workload(clusters: &[&Conditions], savings: Option<String>) -> String {
         .unique()
         .collect_vec();
     if !kinds.is_empty() {
-        let size = range(workloads.clone().filter_map(|workload| workload.write_bytes), bytes);
+        let size = range(workloads.clone().filter_map(|workload| workload.write_bytes), short_bytes);
         parts.push(size.map(|size| size + " ").unwrap_or_default() + &kinds.join(" or "));
     }
     if workloads.clone().any(|workload| workload.changed_fraction.is_some()) {
@@ -396,14 +394,17 @@ fn frequency(per_second: f64) -> String {
 
 /// The size of each node's own data.
 fn state(clusters: &[&Conditions]) -> Option<String> {
-    nonzero_range(clusters.iter().map(|cluster| cluster.workload.state_bytes_per_node.unwrap_or(0.0)), bytes)
+    nonzero_range(
+        clusters.iter().map(|cluster| cluster.workload.state_bytes_per_node.unwrap_or(0.0)),
+        short_bytes,
+    )
 }
 
 fn value_files(clusters: &[&Conditions]) -> String {
     let files = clusters.iter().filter_map(|cluster| cluster.workload.value_file);
     let descriptions = files.map(|file| {
         let count = units::count(file.count);
-        let size = bytes(file.mean_bytes);
+        let size = short_bytes(file.mean_bytes);
         format!("{count} read, mean size {size}, compression ratio {:.1}× (zstd)", file.compression_ratio)
     });
     descriptions.unique().join("; ")

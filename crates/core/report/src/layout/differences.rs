@@ -1,6 +1,9 @@
 //! How far each backend is from the last one, for `--on sim,local`.
 
-use rumormill_results::{Difference, Status, Summary, format::NO_VALUE, units};
+use rumormill_results::{
+    Difference, Status, Summary,
+    units::{self, NO_VALUE},
+};
 
 use super::{Detail, Table};
 

@@ -2,9 +2,8 @@
 
 use itertools::Itertools;
 use rumormill_results::{
-    GrowingState, LimitCause, Row, Status, Summary,
-    format::{bytes, time, write_rate, writes_per_second},
-    metric, units,
+    GrowingState, LimitCause, Row, Status, Summary, metric,
+    units::{self, short_bytes, time, write_rate, writes_per_second},
 };
 
 use super::{Block, Cell, Detail, Fact, Priority, Table, Tone};
@@ -134,7 +133,7 @@ fn steps(summary: &Summary, test: usize) -> Vec<Block> {
 fn growing_state(summary: &Summary, row: &Row) -> Option<String> {
     summary.load_tests().get(row.step.as_ref()?.test)?.growing_state?;
     let cluster = row.cluster()?;
-    Some(bytes(cluster.workload.state_bytes_per_node? * cluster.nodes as f64))
+    Some(short_bytes(cluster.workload.state_bytes_per_node? * cluster.nodes as f64))
 }
 
 /// How the state grows with the rate, unless the user fixed it or the nodes keep none.

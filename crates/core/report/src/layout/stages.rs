@@ -1,6 +1,6 @@
 //! Throughput and latency in each `[[stage]]` of a scenario.
 
-use rumormill_results::{RatioMetric, Summary, Unit, format::time, metric};
+use rumormill_results::{RatioMetric, Summary, Unit, metric, units::time};
 
 use super::{Priority, Table};
 

@@ -1,6 +1,6 @@
 //! A table of formatted values, independent of the output format.
 
-use rumormill_results::{Metric, Row, Summary, Unit, Value, format::NO_VALUE, printable};
+use rumormill_results::{Metric, Row, Summary, Unit, Value, printable, units::NO_VALUE};
 
 use crate::link::RowLink;
 

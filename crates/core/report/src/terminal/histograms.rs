@@ -1,6 +1,7 @@
 //! The main histograms side by side, made of block characters.
 
-use rumormill_results::{Histogram, Histograms, Metric, metric, text::width};
+use console::measure_text_width as width;
+use rumormill_results::{Histogram, Histograms, Metric, metric};
 
 use super::Palette;
 use crate::{

@@ -1,7 +1,8 @@
 //! Terminal tables, which shed their least important parts until they fit.
 
+use console::measure_text_width as width;
 use itertools::Itertools;
-use rumormill_results::text::{paragraph, width};
+use rumormill_results::text::paragraph;
 
 use super::{Palette, pad, paint};
 use crate::layout::{Cell, Priority, Table, TableRow, Tone};
@@ -111,17 +112,16 @@ fn draw(table: &Table, label_room: usize, bar_width: usize, palette: Palette) ->
         for (line, part) in lines.iter_mut().zip(draw_column(table, &rows, column, bar_width, palette)) {
             *line += &format!("{gap}{part}");
         }
-        column_ends.push(console::measure_text_width(&lines[0]));
+        column_ends.push(width(&lines[0]));
     }
-    let width =
-        console::measure_text_width(&lines[0]) + if rows.iter().any(|row| row.is_best) { 2 } else { 0 };
+    let table_width = width(&lines[0]) + if rows.iter().any(|row| row.is_best) { 2 } else { 0 };
 
     let mut bodies = lines.split_off(2).into_iter().zip(&labels);
     lines.retain(|line| !line.trim().is_empty() && !rows.is_empty());
     let mut text = paint(&lines.join("\n"), &palette.plain().bold());
     for row in &table.rows {
         if row.cells.is_empty() {
-            text += &paragraph(width.max(MIN_WRAPPED_LABEL), "", &row.label);
+            text += &paragraph(table_width.max(MIN_WRAPPED_LABEL), "", &row.label);
         } else if let Some((line, label)) = bodies.next() {
             text += &format!("{}{}\n", line.trim_end(), if row.is_best { " ←" } else { "" });
             text.extend(label.lines().skip(1).map(|rest| format!("{indent}{GAP}{rest}\n")));
@@ -132,7 +132,7 @@ fn draw(table: &Table, label_room: usize, bar_width: usize, palette: Palette) ->
             }
         }
     }
-    Drawn { text, width }
+    Drawn { text, width: table_width }
 }
 
 /// The two lines of a heading followed by the cells, all of the same width.
@@ -154,7 +154,7 @@ fn draw_column(
         parts.push(format!("{mark}{}{}", style.apply_to(&cell.text), palette.plain().dim().apply_to(spread)));
     }
 
-    let widest = parts.iter().map(|part| console::measure_text_width(part)).max().unwrap_or(0);
+    let widest = parts.iter().map(|part| width(part)).max().unwrap_or(0);
     let has_bars = bar_width > 0 && cells(table, column).any(|cell| cell.bar.is_some());
     for (part, bar) in
         parts.iter_mut().zip([None; 2].into_iter().chain(cells(table, column).map(|cell| cell.bar)))

@@ -1,7 +1,7 @@
 //! What sentences, columns and cards call a metric.
 
 use super::{Metric, Statistic};
-use crate::format::pluralize;
+use crate::units::pluralize;
 
 /// The wording in a metric's row. Whatever a row leaves out follows from its name or description.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use smart_default::SmartDefault;
 
 /// What became of a write of the measured phase.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -53,7 +54,7 @@ pub enum OutageOutcome {
 }
 
 /// How often each outcome occurred, omitting those that didn't.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 #[cfg_attr(test, derive(schemars::JsonSchema), schemars(inline))]
 #[serde(transparent)]
 pub struct OutcomeCounts<T: Ord>(BTreeMap<T, u64>);
@@ -81,11 +82,5 @@ impl<T: Ord + Copy> OutcomeCounts<T> {
     /// The sum over all outcomes.
     pub fn total(&self) -> u64 {
         self.0.values().sum()
-    }
-}
-
-impl<T: Ord> Default for OutcomeCounts<T> {
-    fn default() -> Self {
-        Self(BTreeMap::new())
     }
 }

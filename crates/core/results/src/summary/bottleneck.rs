@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{format::writes_per_second, units};
+use crate::units::{self, writes_per_second};
 
 /// The kind of a [`LimitCause`].
 #[derive(Clone, Copy, Debug, derive_more::Display, PartialEq, Eq, Serialize, Deserialize)]

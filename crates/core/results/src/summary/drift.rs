@@ -1,8 +1,10 @@
 //! Detects bandwidth that is still rising or falling, from all the runs of a row together.
 
 use crate::{
-    Problem, Run, Severity::Warning, Trend, code, format::time, mean, try_duration, try_warm_up,
-    units::percent,
+    Problem, Run,
+    Severity::Warning,
+    Trend, code, mean, try_duration, try_warm_up,
+    units::{percent, time},
 };
 
 /// A figure that may be off by more than this deserves a warning.

@@ -6,7 +6,7 @@ use itertools::Itertools;
 use rumormill_scenario::Setting;
 use serde::{Deserialize, Serialize};
 
-use crate::{Bottleneck, LimitCause, Metric, Point, Row, Status, Summary, Value, format::write_rate, metric};
+use crate::{Bottleneck, LimitCause, Metric, Point, Row, Status, Summary, Value, metric, units::write_rate};
 
 /// The load test of one variant at one sweep point. Rates are in writes per second.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

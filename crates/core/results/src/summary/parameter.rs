@@ -7,7 +7,7 @@ use rumormill_protocol::{parse_duration, settings::KeyUnit};
 use rumormill_scenario::{Rate, fixed_unit};
 
 use super::{Point, Row, Summary};
-use crate::format::{age, bits, bytes, percent, short_number};
+use crate::units::{age, short_bits, short_bytes, short_number, short_percent};
 
 const NODES: &str = "cluster.nodes";
 const RATE: &str = "workload.writes_per_second";
@@ -62,7 +62,11 @@ impl<'a> Quantity<'a> {
         } else if let Ok(duration) = parse_duration(value) {
             Some(Self { number: duration.as_secs_f64(), show: age, suffix: "" })
         } else {
-            Some(Self { number: value.parse::<Rate>().ok()?.bits_per_second? as f64, show: bits, suffix: "" })
+            Some(Self {
+                number: value.parse::<Rate>().ok()?.bits_per_second? as f64,
+                show: short_bits,
+                suffix: "",
+            })
         }
     }
 }
@@ -166,8 +170,8 @@ impl Parameter {
     /// Formats `number` in the key's unit, or else in that of the value `like`.
     fn show(&self, number: f64, like: &Quantity<'_>) -> String {
         match self.unit {
-            Some(KeyUnit::Bytes) => bytes(number),
-            Some(KeyUnit::Fraction) => percent(number),
+            Some(KeyUnit::Bytes) => short_bytes(number),
+            Some(KeyUnit::Fraction) => short_percent(number),
             None => (like.show)(number) + like.suffix,
         }
     }

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     GATED_LOSSES, Metric, Metrics, Point, Row, Selector, Status, Threshold, Unit, Value, code,
-    format::pluralize,
+    units::pluralize,
 };
 
 /// A threshold's outcome across all rows that it applies to.

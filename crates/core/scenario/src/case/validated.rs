@@ -1,13 +1,8 @@
 //! The [`Case`] type. Its fields are private to this file, so nothing can change a case after validation.
 
-use std::ops::Deref;
-
 use rumormill_protocol::{Error, Features, NodeId};
 
-use crate::{
-    FaultPlan, Fidelity, Mode, Scenario,
-    case::{fidelity, rules, writers},
-};
+use crate::{FaultPlan, Fidelity, Mode, Scenario};
 
 /// Complete and validated settings, with everything that follows from them. It dereferences to its [`Scenario`] for
 /// reading only, so to change a setting, [derive](Self::derive) another case.
@@ -17,8 +12,9 @@ use crate::{
 ///     case.run.seed = 2;
 /// }
 /// ```
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, derive_more::Deref)]
 pub struct Case {
+    #[deref]
     scenario: Scenario,
     plan: FaultPlan,
     skipped: Features,
@@ -28,21 +24,15 @@ pub struct Case {
 }
 
 impl Case {
-    /// Validates complete settings, and plans their writers, faults and churn.
-    pub(crate) fn new(scenario: Scenario, skipped: Features) -> Result<Self, Error> {
-        rules::check(&scenario)?;
-        let mode = Mode::of(&scenario)?;
-        let writers = writers::select(&scenario)?;
-        let plan = FaultPlan::new(&scenario, writers::protected(&scenario, &writers))?;
-
-        let case = Self { scenario, plan, skipped, mode, has_default_fidelity: false, writers };
-        rules::check_planned(&case)?;
-
-        // The choice depends on the plan. Record it, so that saved runs and derived cases keep it.
-        if mode.is_simulated() && case.run.fidelity == Fidelity::Auto {
-            return case.with_default_fidelity(fidelity::choose(&[&case], false));
-        }
-        Ok(case)
+    /// Only for [`Case::new`], which checks it.
+    pub(super) const fn unchecked(
+        scenario: Scenario,
+        plan: FaultPlan,
+        skipped: Features,
+        mode: Mode,
+        writers: Vec<NodeId>,
+    ) -> Self {
+        Self { scenario, plan, skipped, mode, has_default_fidelity: false, writers }
     }
 
     /// Returns the case with what `auto` stands for.
@@ -113,14 +103,5 @@ impl PartialEq for Case {
     /// Compares the settings, whether they were set explicitly or not.
     fn eq(&self, other: &Self) -> bool {
         (&self.scenario, self.skipped) == (&other.scenario, other.skipped)
-    }
-}
-
-impl Deref for Case {
-    type Target = Scenario;
-
-    #[inline]
-    fn deref(&self) -> &Scenario {
-        &self.scenario
     }
 }

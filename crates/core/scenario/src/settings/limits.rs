@@ -1,5 +1,7 @@
 //! Size limits of scenarios and traces.
 
+use rumormill_protocol::settings::{MINUTE, Span};
+
 /// Maximum number of nodes in a cluster.
 pub const MAX_NODES: usize = 1_000_000;
 
@@ -30,3 +32,9 @@ pub const MAX_RUNS: usize = 10_000;
 
 /// A run holds each write of a trace in memory until it has spread.
 pub const MAX_WRITES_IN_A_SECOND: usize = 1_000_000;
+
+/// The maximum cluster-wide write rate.
+pub const MAX_WRITES_PER_SECOND: f64 = 100_000.0;
+
+/// The maximum is low because packets in flight are stored in memory.
+pub(crate) type Delay = Span<0, MINUTE>;

@@ -4,20 +4,18 @@ use std::time::Duration;
 
 use rumormill_protocol::{
     IpVersion, choices,
-    settings::{As, Fraction, MINUTE, Number, Span},
+    settings::{As, Fraction, Number},
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use smart_default::SmartDefault;
 
+use super::limits::Delay;
 use crate::{Rate, ZoneLink};
 
 /// The allowed values of keys that name a file.
 pub(crate) const FILE_EXPECTED: &str =
     "a path relative to the scenario file, or an inline table as a multi-line string";
-
-/// The maximum is low because packets in flight are stored in memory.
-pub(crate) type Delay = Span<0, MINUTE>;
 
 /// The default latency in virtual time, typical of a single data center.
 pub(crate) const SIMULATED_LATENCY: Duration = Duration::from_millis(1);

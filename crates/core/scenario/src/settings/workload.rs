@@ -18,9 +18,6 @@ use crate::{
     },
 };
 
-/// The maximum cluster-wide write rate.
-pub const MAX_WRITES_PER_SECOND: f64 = 100_000.0;
-
 /// `[workload]`: writes, proposals, joins and leaves.
 #[derive(Clone, Debug, PartialEq, SmartDefault, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]

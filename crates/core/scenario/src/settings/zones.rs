@@ -14,7 +14,7 @@ use smart_default::SmartDefault;
 use crate::{
     NodeSelector, Rate, Scenario,
     settings::{
-        network::Delay,
+        limits::Delay,
         syntax::{name::Name, node_selector::Amount},
     },
 };

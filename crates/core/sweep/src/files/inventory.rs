@@ -10,10 +10,9 @@ use std::{
 
 use rumormill_protocol::Error;
 use rumormill_report::{RUN_FILES, is_export, summary_file_names};
-use rumormill_results::Summary;
 
 use super::{
-    RunDirectory, failed, logs,
+    RunDirectory, logs,
     result::{self, RESULT, SCENARIO},
     summary,
 };
@@ -98,31 +97,6 @@ pub fn reject_foreign_files(out_dir: &RunDirectory, written: &[PathBuf]) -> Resu
                 path.display()
             ))
             .hint("move the file, or choose another directory with `--out`"));
-        }
-    }
-    Ok(())
-}
-
-/// Removes `files`, and any directories below `out_dir` that become empty.
-///
-/// # Errors
-/// If a file cannot be removed.
-pub fn remove(files: &BTreeSet<PathBuf>, out_dir: &Path) -> Result<(), Error> {
-    // These identify the other files as ours, so they must outlive them.
-    let mut ordered = Vec::from_iter(files);
-    ordered.sort_by_key(|file| (file.ends_with(Summary::FILE), file.ends_with(RESULT)));
-    for file in ordered {
-        fs::remove_file(file)
-            .map_err(|error| failed(&format!("failed to remove {}", file.display()), &error))?;
-    }
-
-    // Files in deeper directories come later, so this order empties a directory before its parent.
-    for file in files.iter().rev() {
-        for directory in file.ancestors().skip(1).take_while(|&directory| directory != out_dir) {
-            // Fails if the directory contains other files, which is intended.
-            if fs::remove_dir(directory).is_err() {
-                break;
-            }
         }
     }
     Ok(())

@@ -6,7 +6,7 @@ use std::{fs, path::Path};
 use rumormill_coordinator::{IN_PROGRESS_LOGS_DIR, Variant, host_name, is_log, log_name};
 use rumormill_protocol::Error;
 
-use super::{RunDirectory, inventory};
+use super::{RunDirectory, remove};
 
 const LOGS: &str = "logs";
 
@@ -27,7 +27,7 @@ pub(crate) fn log_names(directory: &Path) -> Vec<String> {
 /// Removes the logs left behind by a failed run.
 pub(crate) fn discard_new(directory: &Path) -> Result<(), Error> {
     let logs = logs_below(directory, IN_PROGRESS_LOGS_DIR).into_iter().map(|path| directory.join(path));
-    inventory::remove(&logs.collect(), directory)
+    remove(&logs.collect(), directory)
 }
 
 /// The logs below `folder`, as paths relative to `directory`.

@@ -16,7 +16,7 @@ use rumormill_results::{Run, Summary};
 use super::{
     RunDirectory, confined,
     directory::TEMPORARY,
-    failed, inventory, logs,
+    failed, inventory, logs, remove,
     result::{RESULT, SCENARIO},
 };
 
@@ -82,7 +82,7 @@ pub(crate) fn settle(out_dir: &RunDirectory) -> Result<(), Error> {
 
     let path = out_dir.path();
     if let Some(complete) = replacement(path) {
-        inventory::remove(&inventory::files(out_dir), path)?;
+        remove(&inventory::files(out_dir), path)?;
         link_all(&complete, path).and_then(|()| fs::rename(&complete, path.join(SCRATCH))).map_err(
             |error| failed(&format!("failed to replace the result in {}", path.display()), &error),
         )?;

@@ -1,11 +1,12 @@
 //! Passes the progress of a parallel run to the main thread.
 
 use std::{
-    sync::{Mutex, Weak, mpsc::Sender},
+    sync::{Weak, mpsc::Sender},
     thread,
     time::{Duration, Instant},
 };
 
+use parking_lot::Mutex;
 use rumormill_coordinator::{Interrupted, LiveRun, LiveStatus, Phase, Progress};
 use rumormill_protocol::Error;
 use rumormill_results::Run;

@@ -3,7 +3,7 @@ use std::io;
 use proptest::{collection::vec, prelude::*, sample::select};
 
 use super::*;
-use crate::decode;
+use crate::{MAX_COLUMNS, decode};
 
 const NAMES: [&str; 4] = ["time", "node", "key", "value"];
 

@@ -9,7 +9,7 @@ use super::{
     member::{Liveness, Version},
     message::{Digest, EndpointState, Verb},
 };
-use crate::{codec::KeyWrite, writes::generation_base_counter};
+use crate::common::{KeyWrite, generation_base_counter};
 
 impl Cassandra {
     pub(super) fn digests(&self) -> Arc<[Digest]> {

@@ -8,7 +8,7 @@ use std::{
 use rumormill_protocol::{Channel, ConnectionEvent, NodeId, NodeSet, Time};
 
 use super::message::{CassandraMessage, Envelope, Verb};
-use crate::outbox::Outbox;
+use crate::common::Outbox;
 
 /// Redial interval for an unresponsive host: `internode_tcp_connect_timeout` plus a 1 s backoff.
 const REDIAL_AFTER: Duration = Duration::from_secs(3);

@@ -3,7 +3,7 @@
 use rumormill_protocol::Status;
 use serde::{Deserialize, Serialize};
 
-use super::detector::ArrivalWindow;
+use super::arrival_window::ArrivalWindow;
 
 /// The version of a member's state. Cassandra uses one counter for heartbeats and application states,
 /// whereas we use two that give the same order.

@@ -8,7 +8,7 @@ use rumormill_protocol::{
 use serde::{Deserialize, Serialize};
 
 use super::member::Version;
-use crate::codec::KeyWrite;
+use crate::common::KeyWrite;
 
 /// The timeout of an echo and of a shutdown (`request_timeout`).
 pub(super) const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);

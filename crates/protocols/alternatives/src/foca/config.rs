@@ -8,7 +8,7 @@ use std::{
 use foca::{Config, PeriodicParams};
 use rumormill_protocol::{
     Error, Preset, Settings, Subject, choices,
-    settings::{Integer, Interval, Number},
+    settings::{Integer, Interval, Number, require_shorter},
     subject::{Detector, Gossip, Probes, State, SuspicionTimeout, Timing},
 };
 use schemars::JsonSchema;
@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 use smart_default::SmartDefault;
 
 use super::{KEY_BYTES, MAX_WRITE_BYTES, PACKET_BYTES};
-use crate::timing::BaselineTiming;
+use crate::common::BaselineTiming;
 
 /// foca settings, named after its `Config` and defaulting to `Config::new_lan`. The two values that
 /// scale with cluster size are exposed as multipliers.
@@ -113,14 +113,7 @@ impl Settings for FocaSettings {
     }
 
     fn check(&self) -> Result<(), Error> {
-        if self.probe_rtt < self.probe_period {
-            return Ok(());
-        }
-        let problem = format!(
-            "is {:?}, but must be less than `node.probe_period` ({:?})",
-            self.probe_rtt, self.probe_period
-        );
-        Err(Error::conflict("node.probe_rtt", problem, "lower `node.probe_rtt` or raise `node.probe_period`"))
+        require_shorter(("node.probe_rtt", self.probe_rtt), ("node.probe_period", self.probe_period))
     }
 
     fn subject(&self) -> Subject {

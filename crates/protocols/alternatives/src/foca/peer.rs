@@ -6,7 +6,7 @@ use bytes::{Buf, BufMut};
 use foca::{Codec, Header, Identity, Member, Message, State};
 use rumormill_protocol::{DecodeError, NodeId, Reader, put_address, put_varint};
 
-use crate::member_table::MAX_MEMBERS;
+use crate::common::MAX_MEMBERS;
 
 /// Number of low bits in `Peer::generation` that count rejoins after a false positive.
 const REJOIN_BITS: u32 = 16;

@@ -11,7 +11,7 @@ use rumormill_protocol::{
 };
 
 use super::peer::Peer;
-use crate::{member_table::MAX_MEMBERS, writer_version::SeenCounters};
+use crate::common::{MAX_MEMBERS, SeenCounters};
 
 /// Encodes a write as a custom broadcast.
 pub(super) fn encode_write(entry: &Entry) -> Vec<u8> {

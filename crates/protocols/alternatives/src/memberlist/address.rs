@@ -4,7 +4,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
 use rumormill_protocol::NodeId;
 
-use crate::member_table::MAX_MEMBERS;
+use crate::common::MAX_MEMBERS;
 
 /// Every member's initial port.
 const PORT: u16 = 7_946;
@@ -14,7 +14,7 @@ const PORT: u16 = 7_946;
 /// The IP address is derived from the ID, as in the simulator. Moving increments the port, which
 /// memberlist treats the same as a new IP address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Address(u32);
+pub(crate) struct Address(u32);
 
 const ID_BITS: u32 = MAX_MEMBERS.ilog2();
 const MAX_ID: u32 = (1 << ID_BITS) - 1;

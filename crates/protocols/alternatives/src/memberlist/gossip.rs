@@ -8,9 +8,8 @@ use super::{
     Memberlist, MemberlistSettings,
     address::Address,
     member::State,
-    message::MemberlistMessage,
-    packet::{ENCRYPTION_BYTES, PacketTransport},
     queue::transmissions,
+    wire::{ENCRYPTION_BYTES, MemberlistMessage, PacketTransport},
 };
 
 /// Maximum datagram size before compression.

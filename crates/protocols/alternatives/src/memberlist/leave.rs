@@ -6,7 +6,7 @@ use rumormill_protocol::Time;
 
 use super::{
     Memberlist, NodeLifecycle,
-    message::{Accusation, MemberlistMessage},
+    wire::{Accusation, MemberlistMessage},
 };
 
 /// How long to wait for a leave broadcast to drain from the queue (`BroadcastTimeout`).

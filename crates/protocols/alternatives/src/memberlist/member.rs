@@ -2,7 +2,7 @@
 
 use rumormill_protocol::Status;
 
-use super::identity::MAX_GENERATION;
+use super::address::Address;
 
 /// The highest incarnation that fits into [`Member`]. A member reaches it after 16 million refutations.
 pub(super) const MAX_INCARNATION: u32 = (1 << 24) - 1;
@@ -129,6 +129,16 @@ impl Member {
             }
         }
     }
+}
+
+/// The highest generation that fits into the tag.
+pub(super) const MAX_GENERATION: u32 = 9;
+
+/// A member in a push/pull.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct ListedMember {
+    pub(super) address: Address,
+    pub(super) member: Member,
 }
 
 #[cfg(test)]

@@ -6,8 +6,8 @@ use super::{
     Memberlist, NodeLifecycle,
     address::Address,
     member::State,
-    message::{Accusation, MemberlistMessage},
     suspicion::{Suspicion, Timeouts},
+    wire::{Accusation, MemberlistMessage},
 };
 
 impl Memberlist {

@@ -8,8 +8,7 @@ use super::{
     Memberlist, MemberlistSettings, Switch,
     address::Address,
     member::State,
-    message::{Accusation, MemberlistMessage},
-    packet::PacketTransport,
+    wire::{Accusation, MemberlistMessage, PacketTransport},
 };
 
 /// Maximum number of concurrent pings on behalf of other nodes. Further requests are ignored.

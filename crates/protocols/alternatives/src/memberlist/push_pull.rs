@@ -12,10 +12,8 @@ use rumormill_protocol::{Contact, MessageCategory, NodeId, Random, Time};
 use super::{
     Memberlist, MemberlistSettings,
     address::Address,
-    member::State,
-    message::{Accusation, MemberlistMessage},
-    packet::PacketTransport,
-    state::{ListedMember, PushPull, UserState},
+    member::{ListedMember, State},
+    wire::{Accusation, MemberlistMessage, PacketTransport, PushPull, UserState},
 };
 
 /// Delay before retrying a join that reached no seed (`retry-interval` in Serf and Consul).

@@ -5,7 +5,7 @@ use std::{cmp::Reverse, collections::BTreeMap};
 use rumormill_protocol::{Key, NodeId};
 use smart_default::SmartDefault;
 
-use super::message::MemberlistMessage;
+use super::wire::MemberlistMessage;
 
 /// Hard cap on queued writes and intents. Membership updates and values are already limited to one per subject.
 const MAX_QUEUE: usize = 65_536;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use rumormill_protocol::{Event, QueueStats, Time};
 
-use super::{Memberlist, config::Tags, gossip::next_tick, message::MemberlistMessage};
+use super::{Memberlist, choices::Tags, gossip::next_tick, wire::MemberlistMessage};
 
 /// Serf's `QueueCheckInterval`.
 const CHECK_INTERVAL: Duration = Duration::from_secs(30);

@@ -7,11 +7,9 @@ use smart_default::SmartDefault;
 
 use super::{
     Memberlist, MemberlistSettings, NodeLifecycle,
-    identity::Encoding,
     member::{Member, State},
-    message::{MemberlistMessage, UserEvent},
     queue::Queue,
-    state::{EVENT_BUFFER, SerfState},
+    wire::{EVENT_BUFFER, Encoding, MemberlistMessage, SerfState, UserEvent},
 };
 
 /// Size limit for an event's name and payload, and also for its encoded message (`UserEventSizeLimit`).
@@ -236,7 +234,7 @@ impl Memberlist {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{member_table::MAX_MEMBERS, writes::generation_base_counter};
+    use crate::common::{MAX_MEMBERS, generation_base_counter};
 
     #[test]
     fn the_longest_write_fits_into_an_event_with_the_longest_name() {

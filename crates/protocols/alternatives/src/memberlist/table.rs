@@ -7,11 +7,10 @@ use rumormill_protocol::{NodeId, Random, Time};
 
 use super::{
     address::Address,
-    config::MemberSelection,
-    member::{Member, State},
-    state::ListedMember,
+    choices::MemberSelection,
+    member::{ListedMember, Member, State},
 };
-use crate::member_table::MAX_MEMBERS;
+use crate::common::MAX_MEMBERS;
 
 /// [`MemberSelection::Random`] gives up after this many draws per listed member.
 const DRAWS_PER_MEMBER: usize = 3;

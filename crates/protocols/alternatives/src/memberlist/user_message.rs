@@ -3,118 +3,18 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use itertools::{EitherOrBoth, Itertools};
-use rumormill_protocol::{
-    DecodeError, Dot, Entry, Event, Key, NodeId, Reader, Sink, Value, length, put_bytes, put_varint,
-};
+use rumormill_protocol::{Dot, Entry, Event, Key, NodeId, Value};
 
 use super::{
     Memberlist, MemberlistSettings,
     gossip::message_bytes_max,
-    message::{MemberlistMessage, read_write_name, write_name},
     queue::Queue,
+    wire::{LatestValues, MemberlistMessage, UserMessage},
 };
-use crate::member_table::MAX_MEMBERS;
-
-/// Protobuf tags for the length-delimited fields of Alertmanager's `Part`.
-const KEY: u8 = (1 << 3) | 2;
-const DATA: u8 = (2 << 3) | 2;
-/// Protobuf tag for the repeated `Part` field of Alertmanager's `FullState`.
-const PART: u8 = (1 << 3) | 2;
+use crate::common::MAX_MEMBERS;
 
 /// The longest key: a 7-digit writer, an 11-digit counter, 7 characters such as `~h65535`, and two dots.
 const MAX_KEY_BYTES: usize = 27;
-
-/// The first byte of every message, which distinguishes it from Serf's.
-pub(super) const FIRST_BYTE: u8 = KEY;
-
-/// A write in Alertmanager's format. Its key is prefixed with the dot, as in
-/// [`UserEvent`](super::message::UserEvent).
-#[derive(Debug, PartialEq, Eq)]
-pub(super) struct UserMessage {
-    dot: Dot,
-    key: Key,
-    /// The key with its prefix.
-    name: Box<str>,
-    data: Value,
-}
-
-impl UserMessage {
-    fn new(dot: Dot, key: Key, data: Value) -> Self {
-        Self { dot, name: write_name(dot, &key), key, data }
-    }
-
-    pub(super) fn put(&self, out: &mut impl Sink) {
-        out.put(&[KEY]);
-        put_bytes(out, self.name.as_bytes());
-        out.put(&[DATA]);
-        put_bytes(out, &self.data);
-    }
-
-    pub(super) fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let (dot, name) = read_write_name(read_field(reader, KEY)?)?;
-        let key = name.splitn(3, '.').last().unwrap_or_default().into();
-        Ok(Self { dot, key, name, data: read_field(reader, DATA)?.into() })
-    }
-
-    pub(super) fn owned_key(&self) -> (NodeId, Key) {
-        (self.dot.writer, self.key.clone())
-    }
-
-    fn put_part(&self, out: &mut impl Sink) {
-        out.put(&[PART]);
-        put_varint(out, length(|out| self.put(out)) as u64);
-        self.put(out);
-    }
-}
-
-fn read_field<'a>(reader: &mut Reader<'a>, field: u8) -> Result<&'a [u8], DecodeError> {
-    match reader.u8()? {
-        tag if tag == field => reader.bytes(reader.remaining()),
-        other => Err(DecodeError::Tag(other)),
-    }
-}
-
-/// The application state in a push/pull: the latest value of each key. Both lists are sorted by writer and key.
-#[derive(Clone, Debug, Default, PartialEq)]
-pub(super) struct LatestValues {
-    /// Those from before the boot, which all nodes share.
-    past: Arc<[Entry]>,
-    /// Later ones, which replace those.
-    messages: Vec<Arc<UserMessage>>,
-    key_count: usize,
-}
-
-impl LatestValues {
-    pub(super) const fn key_count(&self) -> usize {
-        self.key_count
-    }
-
-    /// Writes up to `count` values.
-    pub(super) fn put_first(&self, count: usize, out: &mut impl Sink) {
-        let keys = self.past.iter().merge_join_by(&self.messages, |past, message| {
-            (past.dot.writer, &past.key).cmp(&(message.dot.writer, &message.key))
-        });
-        for values in keys.take(count) {
-            match values {
-                EitherOrBoth::Left(Entry { dot, key, value, .. }) => {
-                    UserMessage::new(*dot, key.clone(), Arc::clone(value)).put_part(out);
-                }
-                EitherOrBoth::Both(_, message) | EitherOrBoth::Right(message) => message.put_part(out),
-            }
-        }
-    }
-
-    pub(super) fn read(mut reader: Reader<'_>) -> Result<Self, DecodeError> {
-        let mut messages = Vec::new();
-        while reader.remaining() > 0 {
-            let mut part = Reader::new(read_field(&mut reader, PART)?);
-            messages.push(Arc::new(UserMessage::read(&mut part)?));
-            part.finish()?;
-        }
-        Ok(Self { past: Arc::default(), key_count: messages.len(), messages })
-    }
-}
 
 /// Maximum value size. The rest of the packet holds the message type (1 byte), two field tags (2), the
 /// key length (1), the key and the value length (2).
@@ -209,7 +109,9 @@ impl Memberlist {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{memberlist::identity::Encoding, writes::generation_base_counter};
+    use crate::{common::generation_base_counter, memberlist::wire::Encoding};
+    use rumormill_protocol::Reader;
+    use rumormill_protocol::length;
 
     /// memberlist sends packets of up to 1,400 bytes (`UDPBufferSize`). It reserves 2 bytes for the
     /// header of a compound message, 2 for the length of the part, and 1 for the type (`gossip` in

@@ -4,11 +4,11 @@ use std::{sync::Arc, time::Duration};
 
 use rumormill_protocol::{Contact, Event, NodeId, Output, StartParams, Status, Time, WarmBoot};
 
-use super::{MemberState, Membership};
+use super::Membership;
 use crate::{
-    config::{Config, Lifeguard, Peers},
-    node::{Context, NodeLifecycle},
-    replication::store::WarmBootState,
+    context::{Config, Context, Lifeguard, NodeLifecycle, Peers},
+    member_state::MemberState,
+    store::WarmBootState,
     wire::{Body, Update},
 };
 

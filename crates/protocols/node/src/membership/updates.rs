@@ -11,8 +11,9 @@ use rumormill_protocol::{Channel, MessageCategory, NodeId, Status, Time};
 
 pub(super) use self::{flood::Flood, link_queue::LinkQueue, piggyback::Piggyback};
 use crate::{
-    membership::{MemberState, Membership},
-    node::{Context, LinkSet, NodeLifecycle, Subsystem},
+    context::{Context, LinkSet, NodeLifecycle, Subsystem},
+    member_state::MemberState,
+    membership::Membership,
     wire::{Body, Update, UpdateList},
 };
 
@@ -118,7 +119,7 @@ impl Membership {
         if let Some(rings) = self.flood.rings(self.suspicions.count(), cx.members.count()) {
             receivers.retain(|peer| cx.neighbors.is_on_first_rings(*peer, rings));
         }
-        self.flood.start(cx.now, cx.config.protocol_period, &mut cx.random[Subsystem::Membership]);
+        self.flood.start(cx.now, cx.config.protocol_period, cx.random.of(Subsystem::Membership));
         receivers
     }
 

@@ -9,11 +9,7 @@ use std::{collections::VecDeque, time::Duration};
 
 use rumormill_protocol::{Channel, MessageCategory, NodeId, Time};
 
-use crate::{
-    membership::detector::NON_PROBE_PING_SEQ,
-    node::{Context, Node},
-    wire::Hello,
-};
+use crate::{context::Context, membership::detector::NON_PROBE_PING_SEQ, node::Node, wire::Hello};
 
 const BEFORE_TABLE_SEQ: u16 = NON_PROBE_PING_SEQ + 1;
 const AFTER_TABLE_SEQ: u16 = NON_PROBE_PING_SEQ + 2;

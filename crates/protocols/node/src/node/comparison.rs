@@ -9,8 +9,8 @@ use std::time::Duration;
 use rumormill_protocol::{NodeId, Status};
 
 use crate::{
-    config::Peers,
-    node::{Context, Node},
+    context::{Context, Peers},
+    node::Node,
     wire::StateChecksum,
 };
 

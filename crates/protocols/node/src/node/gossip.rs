@@ -4,8 +4,8 @@ use rand::seq::SliceRandom;
 use rumormill_protocol::{Channel, MessageCategory, NodeId};
 
 use crate::{
-    config::Peers,
-    node::{Node, NodeLifecycle, Subsystem, links::BitClaim},
+    context::{BitClaim, NodeLifecycle, Peers, Subsystem},
+    node::Node,
     wire::Body,
 };
 
@@ -48,7 +48,7 @@ impl Node {
         waiting.retain(|peer| {
             self.replication.strategy.has_gossip_for(&self.replication.replica, &self.cx, *peer)
         });
-        waiting.shuffle(&mut self.cx.random[Subsystem::Replication]);
+        waiting.shuffle(self.cx.random.of(Subsystem::Replication));
 
         if waiting.len() > self.cx.config.gossip_fanout {
             self.cx.schedule_gossip(self.cx.now);

@@ -8,12 +8,10 @@ use std::{
 use rand::RngExt;
 use rumormill_protocol::{Contact, Dot, Event, NodeId, Output, StartParams, Time, WarmBoot, seeded_rng};
 
-use super::{Context, NodeLifecycle, Subsystem};
 use crate::{
-    config::{Config, SyncStrategy},
-    replication::{
-        HelloOutcome, LinkChange, LocalWrite, Replication, SyncTimer, send_flow_ack, store::WarmBootState,
-    },
+    context::{Config, Context, NodeLifecycle, Subsystem, SyncStrategy},
+    replication::{HelloOutcome, LinkChange, LocalWrite, Replication, SyncTimer, send_flow_ack},
+    store::WarmBootState,
     sync,
     wire::Body,
 };
@@ -39,7 +37,7 @@ impl Node {
         let mut cx = Context::new(&config, &start, Time::ZERO);
         cx.members.load(Arc::new(WarmBootState::new(&Arc::new(WarmBoot::new(contacts, Vec::new())))));
         cx.lifecycle = NodeLifecycle::Running;
-        cx.neighbors.recompute(cx.start.me, &cx.members, None, cx.now, &mut cx.random[Subsystem::Membership]);
+        cx.neighbors.recompute(cx.start.me, &cx.members, None, cx.now, cx.random.of(Subsystem::Membership));
 
         let mut replication = sync::start(&config);
         replication.strategy.begin(&mut cx);

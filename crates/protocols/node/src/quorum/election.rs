@@ -23,15 +23,13 @@ use rand::RngExt;
 use rumormill_protocol::{Channel, Event, MessageCategory, NodeId, Status, Time, rank};
 
 use super::{
-    echo::Echo,
-    electorate,
-    messages::{Candidacy, ElectionBody, ElectionMessage, Votes},
-    receivers,
+    echo::{Echo, Tally},
+    electorate, receivers,
 };
 use crate::{
-    node::{Context, NodeLifecycle, Subsystem},
+    context::{Context, NodeLifecycle, Subsystem},
     util::earliest,
-    wire::Body,
+    wire::{Body, Candidacy, ElectionBody, ElectionMessage, Votes},
 };
 
 /// Maximum jump beyond the highest known term, so that a forged message can't exhaust the term numbers.
@@ -168,7 +166,7 @@ impl ElectionState {
         let joins = cx.lifecycle == NodeLifecycle::Joining;
         let position = if joins { 0 } else { self.position(cx) };
         // A random phase separates the waves from all other periodic messages.
-        let phase: f64 = cx.random[Subsystem::Quorum].random_range(0.0..1.0);
+        let phase: f64 = cx.random.of(Subsystem::Quorum).random_range(0.0..1.0);
         if cx.start.generation > 0 {
             self.votes_from = cx.now + self.lease;
         }
@@ -245,7 +243,7 @@ impl ElectionState {
             let doublings = self.failures.min(MAX_DOUBLINGS);
             wait += self
                 .turn_interval()
-                .mul_f64(cx.random[Subsystem::Quorum].random_range(0.0..f64::from(1u32 << doublings)));
+                .mul_f64(cx.random.of(Subsystem::Quorum).random_range(0.0..f64::from(1u32 << doublings)));
         }
         self.campaign_at = Some(cx.now + wait);
     }
@@ -314,8 +312,8 @@ impl ElectionState {
         if candidacy.is_pre_vote() {
             let fraction = DEAD_MEMBERS_PER_PRE_VOTE / cx.members.count().max(1) as f64;
             let count = fraction.floor() as usize
-                + usize::from(cx.random[Subsystem::Quorum].random_bool(fraction.fract()));
-            let dead = cx.reconnect.sample(count, &mut cx.random[Subsystem::Quorum]);
+                + usize::from(cx.random.of(Subsystem::Quorum).random_bool(fraction.fract()));
+            let dead = cx.reconnect.sample(count, cx.random.of(Subsystem::Quorum));
             peers.extend(
                 dead.into_iter().filter(|member| !cx.links.is_up(*member)).map(|member| (member, false)),
             );
@@ -477,4 +475,11 @@ fn send_content(cx: &mut Context, to: NodeId, candidacy: Candidacy, content: Ele
         MessageCategory::Election,
         Body::Election(ElectionMessage { candidacy, content }),
     );
+}
+
+impl Tally for Votes {
+    fn add(&mut self, other: &Self) {
+        self.count = self.count.saturating_add(other.count);
+        self.term = self.term.max(other.term);
+    }
 }

@@ -22,16 +22,14 @@ use rand::RngExt;
 use rumormill_protocol::{Channel, Event, MAX_PROPOSAL_BYTES, MessageCategory, NodeId, Time, Value};
 
 use super::{
-    echo::Echo,
-    electorate,
-    messages::{Ballot, Promises, Proposal, ProposalBody},
-    receivers,
+    echo::{Echo, Tally},
+    electorate, receivers,
     recovery::{FULL_RECOVERY, RECOVERY, is_recovery, recovery_value},
 };
 use crate::{
-    node::{Context, NodeLifecycle, Subsystem},
+    context::{Context, NodeLifecycle, Subsystem},
     util::{earliest, mix_bytes, mix2},
-    wire::Body,
+    wire::{Ballot, Body, Promises, Proposal, ProposalBody},
 };
 
 /// Maximum number of slots retained. When full, we evict all slots up to the first decided one and ignore
@@ -246,7 +244,9 @@ impl Consensus {
         // for existing seeds.
         let backoff_factor = match slot.proposer.as_ref().map_or(0, |proposer| proposer.attempts) {
             0 => 0.0,
-            attempts => cx.random[Subsystem::Quorum]
+            attempts => cx
+                .random
+                .of(Subsystem::Quorum)
                 .random_range(0.0..f64::from(1u32 << attempts.min(MAX_BACKOFF_DOUBLINGS))),
         };
 
@@ -522,7 +522,7 @@ impl Consensus {
 /// duration of one phase, or zero if unknown.
 fn yield_to_ballot(cx: &mut Context, slot: &mut Slot, round: Duration) {
     let timeout = (cx.config.gossip_interval * TAKEOVER_INTERVALS).max(2 * round);
-    let until = cx.now + timeout + timeout.mul_f64(cx.random[Subsystem::Quorum].random_range(0.0..1.0));
+    let until = cx.now + timeout + timeout.mul_f64(cx.random.of(Subsystem::Quorum).random_range(0.0..1.0));
     if let Some(proposer) = &mut slot.proposer {
         proposer.wave = None;
         proposer.until = until;
@@ -538,4 +538,15 @@ fn send_content(cx: &mut Context, to: NodeId, slot: u64, ballot: Ballot, content
         MessageCategory::Consensus,
         Body::Proposal(Proposal { slot, ballot, content }),
     );
+}
+
+impl Tally for Promises {
+    fn add(&mut self, other: &Self) {
+        self.count = self.count.saturating_add(other.count);
+        self.number = self.number.max(other.number);
+        let accepted = [&*self, other].map(|promises| promises.accepted.as_ref().map(|(ballot, _)| *ballot));
+        if accepted[1] > accepted[0] {
+            self.accepted.clone_from(&other.accepted);
+        }
+    }
 }

@@ -15,7 +15,7 @@ use std::sync::Arc;
 
 use rumormill_protocol::{NodeId, Value};
 
-use super::messages::Ballot;
+use crate::wire::Ballot;
 
 /// Reserved slot for querying a majority of voters.
 pub(super) const RECOVERY: u64 = u64::MAX;

@@ -7,9 +7,8 @@ use rumormill_protocol::{Contact, Event, NodeId, Output, StartParams, Time, Warm
 
 use super::Quorum;
 use crate::{
-    config::{Config, ElectionMode, Peers},
-    node::{Context, NodeLifecycle},
-    replication::store::WarmBootState,
+    context::{Config, Context, ElectionMode, NodeLifecycle, Peers},
+    store::WarmBootState,
     wire::Body,
 };
 

@@ -4,9 +4,9 @@ use std::{collections::VecDeque, ops::Range};
 
 use rumormill_protocol::{Dot, NodeId};
 
-use super::store::generation_of;
 use crate::{
-    node::LinkSet,
+    context::LinkSet,
+    store::generation_of,
     util::{LatestCounters, limits::COUNTER_BITS},
 };
 

@@ -4,8 +4,10 @@ use std::ops::Range;
 
 use rumormill_protocol::NodeId;
 
-use super::store::{NodeStore, VersionList, split_versions};
-use crate::wire::Digest;
+use crate::{
+    store::{NodeStore, VersionList, split_versions},
+    wire::Digest,
+};
 
 /// Returns the store's digest, split into message-sized parts.
 pub(super) fn digests(store: &NodeStore) -> Vec<Digest> {
@@ -33,9 +35,9 @@ mod tests {
 
     use super::*;
     use crate::{
-        config::Compression,
-        replication::store::WarmBootState,
-        wire::{Body, IdEncoding, Message},
+        id_encoding::IdEncoding,
+        store::WarmBootState,
+        wire::{Body, Compression, Message},
     };
 
     /// Writer 5 is absent from the warm boot, so its first write doesn't fit in the first part.

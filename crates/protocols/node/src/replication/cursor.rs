@@ -8,8 +8,8 @@ use std::{ops::Range, time::Duration};
 
 use rumormill_protocol::{Channel, Dot, MessageCategory, NodeId, Time};
 
-use super::{HelloOutcome, Replica, applied_log::CAPACITY, store::EntryList};
-use crate::{node::Context, util::LatestCounters, wire::Body};
+use super::{HelloOutcome, Replica, applied_log::CAPACITY};
+use crate::{context::Context, store::EntryList, util::LatestCounters, wire::Body};
 
 /// Maximum number of unconnected peers that can have a sync pending.
 const MAX_SYNC_PENDING: usize = 64;

@@ -4,9 +4,10 @@ use std::collections::BTreeSet;
 
 use rumormill_protocol::{Channel, Counter, Entry, MessageCategory, NodeId, Time};
 
-use super::{Replica, Replication, reject_expired, store::StatePage};
+use super::{Replica, Replication, reject_expired};
 use crate::{
-    node::{Context, Subsystem},
+    context::{Context, Subsystem},
+    store::StatePage,
     wire::Body,
 };
 

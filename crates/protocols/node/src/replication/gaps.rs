@@ -16,10 +16,11 @@ mod sketch;
 use rumormill_protocol::{Channel, Dot, Entry, MessageCategory, NodeId};
 
 use self::{schedule::Schedule, sketch::sketch};
-use super::{Reconciliation, Replica, store::write_size::approximate_bytes};
+use super::{Reconciliation, Replica};
 use crate::{
-    node::Context,
+    context::Context,
     riblt::{self, CodedSymbol},
+    store::approximate_bytes,
     util::{
         dot_hash,
         limits::{CHUNK_BYTES, COUNTER_BITS, MAX_DIGEST_ENTRIES},
@@ -191,7 +192,7 @@ impl Replica {
     /// side.
     fn missing_writes(&self, cx: &Context, held: &[Dot]) -> impl Iterator<Item = &Entry> {
         let last = held[held.len() - 1];
-        let ended = ended_generation_writes(cx, self.store.log(last.writer));
+        let ended = ended_generation_writes(cx, self.store.contiguous_log(last.writer));
         let (earlier, later) = ended.split_at(ended.partition_point(|entry| entry.dot <= last));
         later.iter().chain(earlier.iter().rev().filter(|entry| held.binary_search(&entry.dot).is_err()))
     }
@@ -201,8 +202,10 @@ impl Replica {
     fn send_inventory(&self, cx: &mut Context, to: NodeId, writers: Vec<NodeId>, is_reply: bool) {
         let mut lists: Vec<Vec<Dot>> = Vec::new();
         for writer in writers {
-            let mut held: Vec<Dot> =
-                ended_generation_writes(cx, self.store.log(writer)).iter().map(|entry| entry.dot).collect();
+            let mut held: Vec<Dot> = ended_generation_writes(cx, self.store.contiguous_log(writer))
+                .iter()
+                .map(|entry| entry.dot)
+                .collect();
             held.push(Dot { writer, counter: self.store.version(writer) });
             held.dedup();
 

@@ -9,7 +9,7 @@ use std::{collections::VecDeque, time::Duration};
 use rumormill_protocol::{Dot, Event, Key, RejectReason, Time, Value, is_multi_writer};
 
 use super::Replication;
-use crate::{node::Context, patch};
+use crate::{context::Context, patch};
 
 /// How long a restarted node holds back new writes while it recovers its earlier ones.
 pub const RECOVERY_TIMEOUT: Duration = Duration::from_secs(10);

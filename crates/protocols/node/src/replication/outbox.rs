@@ -16,9 +16,10 @@ use self::{
     backlog::Backlog,
     window::{Window, clock_us},
 };
-use super::{Replica, store::StatePage};
+use super::Replica;
 use crate::{
-    node::Context,
+    context::Context,
+    store::StatePage,
     util::{
         TokenBucket, earliest,
         limits::{CHUNK_BYTES, MAX_DIGEST_ENTRIES},

@@ -4,11 +4,11 @@ use std::iter::once;
 
 use rumormill_protocol::{Entry, NodeId};
 
-use super::{
-    PushOutcome, Replication,
+use super::{PushOutcome, Replication};
+use crate::{
+    context::Context,
     store::{EntryList, WriterRun},
 };
-use crate::node::Context;
 
 impl Replication {
     /// Applies pushed writes up to the first gap in each writer's counters, which a version vector couldn't

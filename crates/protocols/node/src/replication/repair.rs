@@ -6,12 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rumormill_protocol::{Channel, Dot, MessageCategory, NodeId, Time};
 
-use super::{
-    Replica, Replication,
-    missing::{RepairTimeouts, SourceState},
-};
+use super::{RepairTimeouts, Replica, Replication, missing::SourceState};
 use crate::{
-    node::Context,
+    context::Context,
     util::limits::{MAX_DIGEST_ENTRIES, MAX_MEMBERS},
     wire::{Body, Digest},
 };

@@ -5,7 +5,7 @@ use std::{fmt::Debug, time::Duration};
 use rumormill_protocol::{Counter, Dot, NodeId, Time};
 
 use super::{RepairTimeouts, Replica, request_timeout};
-use crate::{node::Context, wire::Body};
+use crate::{context::Context, wire::Body};
 
 /// Decides when a node sends writes, to whom, and in what form.
 ///

@@ -8,12 +8,10 @@ use std::collections::{BTreeSet, VecDeque};
 
 use rumormill_protocol::{Entry, Key, NodeId, is_multi_writer};
 
-use super::{
-    Replication,
-    store::{MAX_KEYS, MAX_LISTED_KEYS, NodeStore, Scope, is_compaction},
-};
+use super::Replication;
 use crate::{
-    node::{Context, NodeLifecycle},
+    context::{Context, NodeLifecycle},
+    store::{MAX_LISTED_KEYS, NodeStore, Scope, is_compaction, log::MAX_KEYS},
     util::mix_bytes,
 };
 
@@ -108,7 +106,8 @@ impl Replication {
         let store = &mut self.replica.store;
         let keeps = |entry: &Entry| entry.dot.counter > after && !entry.metadata.deletes();
         if let Some(marker) = store.compact(cx.start.me, cx.counter_floor(), Scope::AllGenerations, keeps) {
-            let live: BTreeSet<&Key> = store.log(cx.start.me).iter().map(|entry| &entry.key).collect();
+            let live: BTreeSet<&Key> =
+                store.contiguous_log(cx.start.me).iter().map(|entry| &entry.key).collect();
             self.replica.tombstones.inherited.retain(|key| live.contains(key));
             self.record_local_write(cx, marker.dot);
         }

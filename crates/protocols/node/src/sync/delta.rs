@@ -9,8 +9,7 @@ use super::{
     periodic::{self, SyncPayload},
 };
 use crate::{
-    config::{Config, Peers},
-    node::Context,
+    context::{Config, Context, Peers},
     replication::{Reconciliation, Replica},
     wire::Body,
 };

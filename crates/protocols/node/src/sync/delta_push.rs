@@ -11,8 +11,7 @@ use super::{
     periodic::{self, Exchange, SyncPayload},
 };
 use crate::{
-    config::Config,
-    node::Context,
+    context::{Config, Context},
     replication::{QueueReason, Replica},
     wire::Body,
 };

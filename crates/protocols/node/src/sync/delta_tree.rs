@@ -16,8 +16,7 @@ use super::{
     recent::{RumorWindow, rounds_ago},
 };
 use crate::{
-    config::{Config, Peers},
-    node::{Context, Subsystem},
+    context::{Config, Context, Peers, Subsystem},
     replication::{
         HelloOutcome, LinkChange, PushOutcome, QueueReason, Reconciliation, RepairTimeouts, Replica,
         Strategy, SyncTimer, request_timeout, shared_digests,
@@ -104,7 +103,7 @@ impl Strategy for DeltaTree {
         if self.silence.poll_overdue(cx.now) && !replica.missing.is_congested(cx.now) {
             let mut lazy = cx.connected_neighbors();
             lazy.retain(|peer| self.role(*peer) == LinkRole::Lazy);
-            if let Some(&peer) = lazy.choose(&mut cx.random[Subsystem::Replication]) {
+            if let Some(&peer) = lazy.choose(cx.random.of(Subsystem::Replication)) {
                 cx.send(peer, Channel::Stream, MessageCategory::Announce, Body::SyncRequest);
                 self.send_writes(replica, cx, peer);
             }

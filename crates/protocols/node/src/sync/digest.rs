@@ -8,8 +8,7 @@ use super::{
     periodic::{self, SyncPayload},
 };
 use crate::{
-    config::{Config, Peers},
-    node::Context,
+    context::{Config, Context, Peers},
     replication::{Reconciliation, Replica, shared_digests},
     util::limits::MAX_DIGEST_ENTRIES,
     wire::Body,

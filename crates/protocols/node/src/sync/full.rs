@@ -7,8 +7,7 @@ use super::{
     periodic::{self, SyncPayload},
 };
 use crate::{
-    config::{Config, Peers},
-    node::Context,
+    context::{Config, Context, Peers},
     replication::{Reconciliation, Replica},
 };
 
@@ -26,7 +25,7 @@ pub(super) const DEFINITION: StrategyDefinition = StrategyDefinition {
 };
 
 /// Per-entry overhead for the key, writer and version.
-const ENTRY_OVERHEAD_BYTES: f64 = 24.0;
+pub(crate) const ENTRY_OVERHEAD_BYTES: f64 = 24.0;
 
 #[derive(Debug, Default)]
 pub(super) struct FullState;

@@ -14,9 +14,10 @@ use super::{
     periodic::{self, Exchange, SyncPayload},
 };
 use crate::{
-    node::Context,
-    replication::{Replica, store::KeyIndex},
+    context::Context,
+    replication::Replica,
     riblt::{self, CodedSymbol},
+    store::KeyIndex,
     util::limits::MAX_SYMBOLS,
     wire::{Body, Reconcile},
 };

@@ -13,12 +13,9 @@ use super::{
     periodic::{self, Exchange, SyncPayload},
 };
 use crate::{
-    config::Config,
-    node::Context,
-    replication::{
-        Replica,
-        store::{ItemPrefix, KeyIndex},
-    },
+    context::{Config, Context},
+    replication::Replica,
+    store::{ItemPrefix, KeyIndex},
     wire::{Body, Branch, Reconcile},
 };
 

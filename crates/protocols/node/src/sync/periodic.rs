@@ -6,8 +6,7 @@ use rumormill_protocol::{Channel, Counter, MessageCategory, NodeId, Time};
 
 use super::SyncSetting;
 use crate::{
-    config::Config,
-    node::{Context, NodeLifecycle, Subsystem},
+    context::{Config, Context, NodeLifecycle, Subsystem},
     replication::{HelloOutcome, LinkChange, Replica, Strategy, SyncTimer},
     wire::{Body, Reconcile},
 };

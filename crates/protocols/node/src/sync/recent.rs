@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 use rumormill_protocol::Time;
 
-use crate::node::Context;
+use crate::context::Context;
 
 /// Number of buckets in the window. A write may stop being forwarded up to one bucket early.
 const BUCKETS: u32 = 32;

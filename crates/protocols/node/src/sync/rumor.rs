@@ -9,8 +9,7 @@ use super::{
     recent::{RumorWindow, rounds_ago},
 };
 use crate::{
-    config::{Config, Peers},
-    node::Context,
+    context::{Config, Context, Peers},
     replication::{HelloOutcome, QueueReason, Reconciliation, Replica, Strategy},
 };
 

@@ -1,5 +1,9 @@
 //! Size limits shared between subsystems.
 
+use std::ops::Range;
+
+use rumormill_protocol::NodeId;
+
 /// Capacity of the member table. Node IDs outside this range are ignored.
 pub(crate) const MAX_MEMBERS: usize = 1 << 20;
 
@@ -17,3 +21,6 @@ pub(crate) const COUNTER_BITS: u32 = 32;
 
 /// Maximum coded symbols per exchange, which can decode about 12,000 differences. A power of two.
 pub(crate) const MAX_SYMBOLS: usize = 16_384;
+
+/// Every node ID, as a range.
+pub(crate) const ALL_WRITERS: Range<NodeId> = NodeId(0)..NodeId(u32::MAX);

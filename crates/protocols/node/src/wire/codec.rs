@@ -23,9 +23,9 @@ use self::{
     write::Writer,
 };
 use crate::{
-    config::Compression,
     dictionary::Dictionary,
-    wire::{Body, IdEncoding, Message},
+    id_encoding::IdEncoding,
+    wire::{Body, Compression, Message},
 };
 
 const VERSION: u8 = 2;
@@ -207,7 +207,7 @@ mod tests {
 
     use super::*;
     use crate::{
-        membership::MemberState,
+        member_state::MemberState,
         wire::{Digest, Hello, StateChecksum, Update},
     };
 

@@ -1,16 +1,16 @@
 //! The messages that nodes exchange.
 
-use std::net::SocketAddr;
+use std::sync::Arc;
 
 use rumormill_protocol::{Dot, NodeId};
 
-use super::{id_encoding::IdEncoding, reconcile::Reconcile, update_list::UpdateList};
+use super::{ElectionMessage, Proposal, Reconcile, Update, UpdateList};
 use crate::{
-    config::Compression,
-    membership::MemberState,
-    quorum::{ElectionMessage, Proposal},
-    replication::store::{EntryList, StatePage, VersionList},
+    dictionary::Dictionary,
+    id_encoding::IdEncoding,
+    member_state::MemberState,
     riblt::CodedSymbol,
+    store::{EntryList, StatePage, VersionList},
     util::limits::MAX_MEMBERS,
 };
 
@@ -172,28 +172,6 @@ impl Body {
     }
 }
 
-/// A membership update: a claim about one member's state.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Update {
-    /// The member that the update is about.
-    pub member: NodeId,
-    /// Its incarnation number and status.
-    pub state: MemberState,
-    /// The node that raised or confirmed a suspicion, if the receiver should count it as a confirmation.
-    pub accuser: Option<NodeId>,
-    /// The address of a member that is alive or suspect, if the receiver may not know it.
-    pub address: Option<SocketAddr>,
-    /// Milliseconds since the member left, or 0 if it hasn't.
-    pub age_ms: u32,
-}
-
-impl Update {
-    /// Creates an update with no accuser, address or age.
-    pub const fn new(member: NodeId, state: MemberState) -> Self {
-        Self { member, state, accuser: None, address: None, age_ms: 0 }
-    }
-}
-
 /// Short hashes that let probes detect divergence. They are salted per probe, so collisions don't persist.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StateChecksum {
@@ -255,4 +233,25 @@ pub struct Wave {
     pub distance: u32,
     /// Whether the sender is offering the receiver a child slot.
     pub offers_child_slot: bool,
+}
+
+/// How messages of more than 64 bytes are compressed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Compression {
+    /// Not at all.
+    None,
+    /// With zstd.
+    Zstd,
+    /// With zstd, and with this dictionary if they carry writes. All nodes must have the same one.
+    Dictionary(Arc<Dictionary>),
+}
+
+impl Compression {
+    pub(crate) const fn is_on(&self) -> bool {
+        !matches!(self, Self::None)
+    }
+
+    pub(crate) fn dictionary(&self) -> Option<&Dictionary> {
+        if let Self::Dictionary(dictionary) = self { Some(dictionary) } else { None }
+    }
 }

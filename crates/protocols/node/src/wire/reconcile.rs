@@ -1,6 +1,6 @@
 //! The messages of hash-based set reconciliation.
 
-use crate::{replication::store::ItemPrefix, riblt::CodedSymbol};
+use crate::{riblt::CodedSymbol, store::ItemPrefix};
 
 /// A step in comparing two sets of items, each of which is the hash of a stored write.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -8,8 +8,7 @@ use std::{
 
 use rumormill_protocol::NodeId;
 
-use super::Update;
-use crate::membership::MemberState;
+use crate::member_state::MemberState;
 
 /// A list of updates. An [`Update`] takes 52 bytes, but most can be packed into 4 or 16. That matters in a simulated
 /// partition, where each update waits in the streams to all unreachable neighbors. Clones share packed updates.
@@ -109,6 +108,28 @@ impl FromIterator<Update> for UpdateList {
 impl From<Vec<Update>> for UpdateList {
     fn from(updates: Vec<Update>) -> Self {
         Self(Storage::Whole(updates))
+    }
+}
+
+/// A membership update: a claim about one member's state.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Update {
+    /// The member that the update is about.
+    pub member: NodeId,
+    /// Its incarnation number and status.
+    pub state: MemberState,
+    /// The node that raised or confirmed a suspicion, if the receiver should count it as a confirmation.
+    pub accuser: Option<NodeId>,
+    /// The address of a member that is alive or suspect, if the receiver may not know it.
+    pub address: Option<SocketAddr>,
+    /// Milliseconds since the member left, or 0 if it hasn't.
+    pub age_ms: u32,
+}
+
+impl Update {
+    /// Creates an update with no accuser, address or age.
+    pub const fn new(member: NodeId, state: MemberState) -> Self {
+        Self { member, state, accuser: None, address: None, age_ms: 0 }
     }
 }
 

@@ -6,12 +6,10 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use console::measure_text_width as width;
 use itertools::Itertools;
 use rumormill_report::Answer;
-use rumormill_results::{
-    Summary, printable,
-    text::{shell_word, width},
-};
+use rumormill_results::{Summary, printable, text::shell_word};
 
 use crate::results::{SavedResult, holds_result};
 

@@ -5,6 +5,7 @@
 use std::ops::Range;
 
 use rumormill_protocol::Time;
+use smart_default::SmartDefault;
 
 /// How many times the count is sampled.
 const POINTS: usize = 48;
@@ -28,14 +29,8 @@ const STEEP_FACTOR: f64 = 4.0;
 const ABSORBED_FRACTION: f64 = 0.5;
 
 /// The net change in outstanding deliveries during each interval.
-#[derive(Clone, Debug)]
-pub(super) struct Outstanding([i64; POINTS]);
-
-impl Default for Outstanding {
-    fn default() -> Self {
-        Self([0; POINTS])
-    }
-}
+#[derive(Clone, Debug, SmartDefault)]
+pub(super) struct Outstanding(#[default([0; POINTS])] [i64; POINTS]);
 
 impl Outstanding {
     /// Adjusts the count at time `at`. Changes during the warm-up go to the first interval.

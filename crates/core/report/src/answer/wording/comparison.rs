@@ -2,12 +2,10 @@
 
 use itertools::Itertools;
 use rumormill_results::{
-    Metric, Parameter, RatioMetric, Statistic, Summary,
-    format::percent,
-    metric,
+    Metric, Parameter, RatioMetric, Statistic, Summary, metric,
     significance::{Outcome, TOLERANCE},
     text::capitalize,
-    units,
+    units::{self, short_percent},
 };
 
 use super::phrases::{action, amount, axis_values, circumstances};
@@ -65,7 +63,9 @@ fn versus(change: &Change<'_>, are_known: bool) -> String {
     let values = format!("{from} for {own} and {to} for {other}");
     match change.outcome {
         Outcome::Unknown => return format!("{} is {values}", noun(metric)),
-        Outcome::Equal => return format!("{} is within {} ({values})", noun(metric), percent(TOLERANCE)),
+        Outcome::Equal => {
+            return format!("{} is within {} ({values})", noun(metric), short_percent(TOLERANCE));
+        }
         Outcome::Differs => {}
     }
 
@@ -108,7 +108,7 @@ fn movement(change: &Change<'_>) -> String {
     match change.outcome {
         Outcome::Differs if change.is_rise() => format!("{noun} rises from {from} to {to}"),
         Outcome::Differs => format!("{noun} falls from {from} to {to}"),
-        Outcome::Equal => format!("{noun} stays within {} ({from} and {to})", percent(TOLERANCE)),
+        Outcome::Equal => format!("{noun} stays within {} ({from} and {to})", short_percent(TOLERANCE)),
         Outcome::Unknown => format!("{noun} is {from} and {to}"),
     }
 }

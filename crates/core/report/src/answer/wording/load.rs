@@ -2,10 +2,9 @@
 
 use itertools::Itertools;
 use rumormill_results::{
-    Bottleneck, LimitCause, LoadResult, Row, Summary,
-    format::{bits, time, write_rate, writes_per_second},
-    metric,
+    Bottleneck, LimitCause, LoadResult, Row, Summary, metric,
     text::list,
+    units::{short_bits, time, write_rate, writes_per_second},
 };
 
 use super::phrases::gossip;
@@ -39,7 +38,8 @@ fn rates(summary: &Summary, nodes: &str) -> Option<String> {
             Some(format!("{nodes} nodes sustain {} for {duration}{limit}", sustained(test)))
         }
         all if all.len() <= MAX_NAMED_TESTS && summary.parameters().len() <= 1 => {
-            let on_links = summary.limiting_link_rate().map(|rate| format!("On {} links", bits(rate as f64)));
+            let on_links =
+                summary.limiting_link_rate().map(|rate| format!("On {} links", short_bits(rate as f64)));
             let setting = on_links.unwrap_or(format!("At {nodes} nodes"));
             Some(format!("{setting}, {}", ranking(summary)))
         }

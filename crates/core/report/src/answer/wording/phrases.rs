@@ -1,6 +1,6 @@
 //! The noun phrases that several kinds of sentences share.
 
-use rumormill_results::{Metric, Parameter, Row, Summary, format::pluralize, metric, text::list};
+use rumormill_results::{Metric, Parameter, Row, Summary, metric, text::list, units::pluralize};
 use rumormill_scenario::{FaultKind, key};
 
 use crate::{answer::Figure, format::cluster_sizes};

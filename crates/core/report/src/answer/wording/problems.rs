@@ -2,10 +2,9 @@
 
 use itertools::Itertools;
 use rumormill_results::{
-    Row, Summary,
-    format::{pluralize, write_rate},
-    metric,
+    Row, Summary, metric,
     text::list,
+    units::{pluralize, write_rate},
 };
 
 use super::phrases::{MAX_NAMED_ROWS, nodes, subject};

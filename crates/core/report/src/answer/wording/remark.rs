@@ -1,7 +1,10 @@
 //! The line below the title.
 
 use itertools::Itertools;
-use rumormill_results::{Row, format::write_rate, metric, units};
+use rumormill_results::{
+    Row, metric,
+    units::{self, write_rate},
+};
 
 use super::{
     load,

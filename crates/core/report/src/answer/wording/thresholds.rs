@@ -2,9 +2,8 @@
 
 use rumormill_results::{
     Check, Status, Summary, SummaryKind, Threshold, ThresholdResult,
-    format::bits,
     text::{capitalize, list},
-    units,
+    units::{self, short_bits},
 };
 
 use super::phrases::{MAX_NAMED_ROWS, axis_values, subject};
@@ -57,7 +56,7 @@ fn violation(threshold: &Threshold, check: &Check) -> String {
     let mut limit = check.unit.show_exact(threshold.limit());
     if threshold.is_in_bits {
         shown += &format!(" ({})", units::bits_per_second(value));
-        limit = bits(8.0 * threshold.limit());
+        limit = short_bits(8.0 * threshold.limit());
     }
 
     let bound = if check.is_lower_bound { "at least " } else { "" };

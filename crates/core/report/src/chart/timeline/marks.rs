@@ -1,6 +1,9 @@
 //! The phases, stages and faults on the timeline.
 
-use rumormill_results::{FaultReport, Phase, format::pluralize, format::time};
+use rumormill_results::{
+    FaultReport, Phase,
+    units::{pluralize, time},
+};
 use rumormill_scenario::FaultKind;
 
 use super::{DrawnTrack, LEFT, TimeAxis, start_seconds};

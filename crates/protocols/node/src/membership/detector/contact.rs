@@ -9,8 +9,8 @@ use rumormill_protocol::{NodeId, Time};
 
 use super::{probe::NON_PROBE_PING_SEQ, suspicion::broadcast_timeout};
 use crate::{
+    context::{Context, Liveness},
     membership::Membership,
-    node::{Context, Liveness},
     wire::Body,
 };
 

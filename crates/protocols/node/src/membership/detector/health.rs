@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use rumormill_protocol::Time;
 
-use crate::{membership::Membership, node::Context};
+use crate::{context::Context, membership::Membership};
 
 /// Maximum local health score (S in the paper).
 const MAX_SCORE: u8 = 8;

@@ -13,8 +13,8 @@ use rand::RngExt;
 use rumormill_protocol::{Event, NodeId, Status, Time};
 
 use crate::{
+    context::{Context, Subsystem},
     membership::{Membership, handle_state_change},
-    node::{Context, Subsystem},
     wire::Update,
 };
 
@@ -175,7 +175,7 @@ impl Membership {
         let fraction = (VERIFYING_NODES / cx.members.count() as f64).min(1.0);
         if is_new_update
             && cx.config.has_persistent_neighbors()
-            && cx.random[Subsystem::Membership].random_bool(fraction)
+            && cx.random.of(Subsystem::Membership).random_bool(fraction)
         {
             self.notify_accused(cx, member, suspect);
         }

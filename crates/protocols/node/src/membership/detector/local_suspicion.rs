@@ -8,8 +8,9 @@ use rumormill_protocol::{Channel, Event, MessageCategory, NodeId, Status};
 
 use super::suspicion_timeouts;
 use crate::{
-    membership::{MemberState, Membership, updates::add_addresses},
-    node::Context,
+    context::Context,
+    member_state::MemberState,
+    membership::{Membership, updates::add_addresses},
     wire::{Body, Update},
 };
 

@@ -9,7 +9,7 @@
 use rumormill_protocol::{Channel, MessageCategory, NodeId, Status, Time};
 
 use super::{confirmation::SILENT_PERIODS, probe::NON_PROBE_PING_SEQ};
-use crate::{membership::Membership, node::Context};
+use crate::{context::Context, membership::Membership};
 
 /// A mass failure takes at least this many suspects, and at least one per [`MEMBERS_PER_SUSPECT`] members.
 const MIN_SUSPECTS: usize = 3;

@@ -8,7 +8,7 @@ use std::{
 
 use rumormill_protocol::{NodeId, Time};
 
-use crate::{membership::MemberState, util::SharedValues};
+use crate::{member_state::MemberState, util::SharedValues};
 
 /// Number of independent confirmations that reduce the timeout to its minimum (Lifeguard's K).
 const CONFIRMATIONS: usize = 3;

@@ -8,9 +8,8 @@ use rumormill_protocol::{Channel, MessageCategory, NodeId, Output, Status, Time}
 
 use super::{PERIODS_PER_PROBE, health::nack_timeout, probe::AckTarget, suspicion::Timeouts};
 use crate::{
-    config::Peers,
+    context::{Context, NodeLifecycle, Peers, Subsystem},
     membership::Membership,
-    node::{Context, NodeLifecycle, Subsystem},
     wire::{Body, Update},
 };
 
@@ -88,7 +87,7 @@ impl Membership {
             return self.probe_order.next_target(
                 cx.start.me,
                 &cx.members,
-                &mut cx.random[Subsystem::Membership],
+                cx.random.of(Subsystem::Membership),
             );
         }
 
@@ -111,7 +110,7 @@ impl Membership {
     pub(crate) fn ping_dead(&mut self, cx: &mut Context) {
         let period = cx.config.protocol_period;
         let members = cx.members.count();
-        let random = &mut cx.random[Subsystem::Membership];
+        let random = cx.random.of(Subsystem::Membership);
         let mut target = cx.reconnect.next_target(cx.now, period, members, random);
         if target.is_none() && cx.lifecycle == NodeLifecycle::Running {
             target = cx.reconnect.next_seed(cx.now, period, &cx.members, random);
@@ -259,12 +258,12 @@ fn helpers(cx: &mut Context, suspect: NodeId) -> Vec<NodeId> {
         Peers::Uniform => BTreeSet::new(),
     };
     let mut helpers: Vec<NodeId> = near.into_iter().filter(|helper| may_help(cx, suspect, *helper)).collect();
-    helpers.shuffle(&mut cx.random[Subsystem::Membership]);
+    helpers.shuffle(cx.random.of(Subsystem::Membership));
 
     let others = match cx.config.peers {
         Peers::Sticky => {
             let mut neighbors: Vec<NodeId> = cx.neighbors.iter().collect();
-            neighbors.shuffle(&mut cx.random[Subsystem::Membership]);
+            neighbors.shuffle(cx.random.of(Subsystem::Membership));
             neighbors
         }
         // One more than needed, because the suspect may be among them.

@@ -5,7 +5,7 @@ use std::time::Duration;
 use rand::RngExt;
 use rumormill_protocol::{Random, Status, Time};
 
-use crate::{membership::MemberState, util::TokenBucket};
+use crate::{member_state::MemberState, util::TokenBucket};
 
 /// Long-term rate limit, with enough capacity for the `Suspect` and `Dead` updates of one mass failure.
 const SUSTAINED: Limit = Limit { capacity: 20.0, cost: 0.7 };

@@ -4,7 +4,7 @@ use std::num::NonZeroU16;
 
 use rumormill_protocol::{NodeId, NodeMap, Status};
 
-use crate::{membership::MemberState, node::LinkSet, wire::Update};
+use crate::{context::LinkSet, member_state::MemberState, wire::Update};
 
 /// Queue capacity. When the queue is full, a new update evicts the most recently queued one.
 const MAX_WAITING: usize = 4096;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use rumormill_protocol::NodeId;
 
-use crate::{membership::MemberState, wire::Update};
+use crate::{member_state::MemberState, wire::Update};
 
 /// Queue capacity. When the queue is full, the most transmitted updates are evicted first.
 const MAX_WAITING: usize = 4096;

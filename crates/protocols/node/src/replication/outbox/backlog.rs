@@ -6,10 +6,7 @@ use rumormill_protocol::{Dot, Entry, NodeId};
 use rustc_hash::FxHashMap;
 
 use crate::{
-    replication::{
-        store::write_size::{ENTRY_OVERHEAD_BYTES, approximate_bytes},
-        store::{EntryList, NodeStore, WriterLog},
-    },
+    store::{ENTRY_OVERHEAD_BYTES, EntryList, NodeStore, WriterLog, approximate_bytes},
     util::limits::CHUNK_BYTES,
     wire::Body,
 };
@@ -249,14 +246,15 @@ impl Batch {
             return None;
         }
 
-        let start = log.partition_point(|entry| entry.dot < first);
+        let entries = log.make_contiguous();
+        let start = entries.partition_point(|entry| entry.dot < first);
         let mut end = start;
         while end < log.len() && self.bytes < bytes_max {
-            self.bytes += approximate_bytes(&log[end]);
+            self.bytes += approximate_bytes(&entries[end]);
             end += 1;
         }
         self.entries.push_part(log, start..end);
-        log[end..].first()
+        entries.get(end)
     }
 }
 

@@ -9,7 +9,7 @@ use rumormill_protocol::{Channel, MessageCategory, NodeId, Status, Time};
 
 use super::{DeltaTree, LinkRole, tree_crossing_time};
 use crate::{
-    node::{Context, NodeLifecycle, Subsystem},
+    context::{Context, NodeLifecycle, Subsystem},
     replication::{Replica, Strategy},
     wire::{Body, Wave},
 };
@@ -285,7 +285,7 @@ fn can_be_parent(cx: &Context, peer: NodeId) -> bool {
 
 fn shuffled_neighbors(cx: &mut Context) -> Vec<NodeId> {
     let mut neighbors = cx.connected_neighbors();
-    neighbors.shuffle(&mut cx.random[Subsystem::Replication]);
+    neighbors.shuffle(cx.random.of(Subsystem::Replication));
     neighbors
 }
 

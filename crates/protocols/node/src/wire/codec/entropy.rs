@@ -4,7 +4,7 @@
 
 use rumormill_protocol::{Entry, mix};
 
-use crate::EntryList;
+use crate::store::EntryList;
 
 /// Overhead of a zstd frame and its length prefix.
 const FRAME_BYTES: usize = 12;
@@ -86,7 +86,7 @@ mod tests {
         super::{compression::compressed, write::Writer},
         *,
     };
-    use crate::wire::{Body, IdEncoding};
+    use crate::{id_encoding::IdEncoding, wire::Body};
 
     /// Returns writes by `count` nodes and their encoding. Values are random bytes mapped through `shape`.
     fn batch(count: u32, value_bytes: usize, shape: fn(u8) -> u8) -> (EntryList, Vec<u8>) {

@@ -7,10 +7,9 @@ use rumormill_protocol::{Contact, Dot, Entry, NodeId, Random, WarmBoot, Wire, Wr
 
 use super::{compression::compressed, write::Writer};
 use crate::{
-    StatePage,
-    config::Compression,
-    replication::store::{NodeStore, WarmBootState},
-    wire::{Body, IdEncoding, Message},
+    id_encoding::IdEncoding,
+    store::{NodeStore, StatePage, WarmBootState},
+    wire::{Body, Compression, Message},
 };
 
 /// A value generator.

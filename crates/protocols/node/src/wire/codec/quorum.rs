@@ -4,9 +4,10 @@ use std::sync::Arc;
 
 use rumormill_protocol::{DecodeError, MAX_PROPOSAL_BYTES, Reader, Sink, Value};
 
-use super::{read::member_id, write::Writer};
-use crate::quorum::{
-    Ballot, Candidacy, ElectionBody, ElectionMessage, Promises, Proposal, ProposalBody, Votes,
+use super::write::Writer;
+use crate::{
+    id_encoding::member_id,
+    wire::{Ballot, Candidacy, ElectionBody, ElectionMessage, Promises, Proposal, ProposalBody, Votes},
 };
 
 const PREPARE: u64 = 0;
@@ -121,8 +122,8 @@ mod tests {
 
     use super::*;
     use crate::{
-        config::Compression,
-        wire::{Body, IdEncoding, Message},
+        id_encoding::IdEncoding,
+        wire::{Body, Compression, Message},
     };
 
     fn ballots() -> impl Strategy<Value = Ballot> {

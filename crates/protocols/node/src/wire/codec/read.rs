@@ -8,13 +8,11 @@ use rumormill_protocol::{
 
 use super::{kind, quorum, reconcile};
 use crate::{
-    membership::MemberState,
-    replication::store::{MAX_CONTEXT, MAX_MARKER_BYTES},
+    id_encoding::{HAS_CONTEXT, IS_TOMBSTONE, KEY_LENGTH_BITS, member_id},
+    member_state::MemberState,
+    store::{MAX_CONTEXT, MAX_MARKER_BYTES},
     util::limits::{MAX_DIGEST_ENTRIES, MEMBERS_PER_MESSAGE},
-    wire::{
-        Body, Digest, Hello, StateChecksum, Update, Wave,
-        id_encoding::{HAS_CONTEXT, IS_TOMBSTONE, KEY_LENGTH_BITS},
-    },
+    wire::{Body, Digest, Hello, StateChecksum, Update, Wave},
 };
 
 /// Maximum number of writes in a message. Legitimate senders hit their size limit long before this.
@@ -123,13 +121,6 @@ fn checksum(reader: &mut Reader<'_>) -> Result<StateChecksum, DecodeError> {
     let members = reader.array()?;
     let state = reader.array()?;
     Ok(StateChecksum { members: u16::from_le_bytes(members), state: u16::from_le_bytes(state) })
-}
-
-pub(super) fn member_id(reader: &mut Reader<'_>) -> Result<NodeId, DecodeError> {
-    match reader.varint_u32()? {
-        0 => reader.identity(),
-        index => Ok(NodeId(index - 1)),
-    }
 }
 
 fn member_states(reader: &mut Reader<'_>) -> Result<Vec<MemberState>, DecodeError> {

@@ -4,8 +4,8 @@ use rumormill_protocol::{DecodeError, Reader, Sink};
 
 use super::write::Writer;
 use crate::{
-    replication::store::ItemPrefix,
     riblt::CodedSymbol,
+    store::ItemPrefix,
     util::limits::MAX_SYMBOLS,
     wire::{Branch, Reconcile},
 };

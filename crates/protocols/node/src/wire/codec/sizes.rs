@@ -15,11 +15,11 @@ use rumormill_protocol::{Compressible, Dot, Entry, MessageSizes, Wire, length, v
 
 use super::{COMPRESS_FROM_BYTES, kind_of, write::Writer};
 use crate::{
-    StatePage,
     dictionary::Dictionary,
-    replication::store::PageEstimate,
+    id_encoding::IdEncoding,
+    store::{PageEstimate, StatePage},
     util::mix2,
-    wire::{Body, Digest, IdEncoding, Message},
+    wire::{Body, Digest, Message},
 };
 
 /// Capacity of the per-thread cache of single-write savings.
@@ -233,10 +233,9 @@ mod tests {
     use rumormill_protocol::{NodeId, Status, WriteMetadata};
 
     use super::*;
-    use crate::config::Compression;
     use crate::{
-        membership::MemberState,
-        wire::{Hello, StateChecksum, Update},
+        member_state::MemberState,
+        wire::{Compression, Hello, StateChecksum, Update},
     };
 
     fn updates() -> impl Strategy<Value = Vec<Update>> {

@@ -7,15 +7,16 @@ use rumormill_protocol::{
 };
 
 use crate::{
-    config::{Compression, Config},
+    context::{Config, Context},
     dictionary::Dictionary,
-    membership::{MemberState, state_hash},
-    node::Context,
-    patch,
-    quorum::{Ballot, Candidacy, ElectionBody, ElectionMessage, Promises, Proposal, ProposalBody, Votes},
-    replication::store::{ItemPrefix, KeyIndex, NodeStore, Scope, WarmBootState},
-    riblt,
-    wire::{Body, Branch, Digest, Hello, IdEncoding, Message, Reconcile, StateChecksum, Update, Wave},
+    id_encoding::IdEncoding,
+    member_state::{MemberState, state_hash},
+    patch, riblt,
+    store::{ItemPrefix, KeyIndex, NodeStore, Scope, WarmBootState},
+    wire::{
+        Ballot, Body, Branch, Candidacy, Compression, Digest, ElectionBody, ElectionMessage, Hello, Message,
+        Promises, Proposal, ProposalBody, Reconcile, StateChecksum, Update, Votes, Wave,
+    },
 };
 
 const SPEC: &str = include_str!("../../../../../../docs/design/wire.md");

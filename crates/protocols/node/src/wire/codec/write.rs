@@ -3,11 +3,9 @@
 use rumormill_protocol::{Dot, Entry, NodeId, Sink, Status, put_address, put_bytes, put_varint};
 
 use crate::{
-    EntryList,
-    wire::{
-        Body, Digest, IdEncoding, StateChecksum, Update, UpdateList, encode_writer_ranges,
-        id_encoding::key_header, writer_ranges,
-    },
+    id_encoding::{IdEncoding, encode_writer_ranges, key_header, writer_ranges},
+    store::EntryList,
+    wire::{Body, Digest, StateChecksum, Update, UpdateList},
 };
 
 pub(super) struct Writer<'a, S> {

@@ -1,0 +1,99 @@
+#!/usr/bin/env python3
+"""Checks that no item or signature of a released Rust API has disappeared. Needs cargo-public-api.
+
+The released items are in crates/apps/rumormill/tests/released/*/api.txt, and the current ones are saved in
+target/api/api.txt.
+"""
+
+import os
+import pathlib
+import re
+import subprocess
+import sys
+
+ROOT = pathlib.Path(__file__).resolve().parents[3]
+RELEASES = ROOT / "crates/apps/rumormill/tests/released"
+# RUSTC_BOOTSTRAP makes cargo rebuild some dependencies, so this check has a directory of its own.
+TARGET = ROOT / "target/api"
+
+PUBLIC_CRATES = ["rumormill", "rumormill-protocol", "rumormill-standalone"]
+# cargo-public-api doesn't follow a re-export into another crate, so these are listed where they are defined.
+REEXPORTS = {
+    "rumormill-coordinator": ["Registry"],
+    "rumormill-node": ["CompressionMode", "NodeSettings", "SyncStrategy"],
+    "rumormill-results": ["Run", "metric", "Metric", "Metrics", "Statistic", "Value"],
+    "rumormill-scenario": ["Case", "RUMORMILL"],
+    "rumormill-sim": ["simulate"],
+}
+
+# Unstable marker traits depend on the compiler, and nobody relies on a trait's absence.
+IRRELEVANT = re.compile(r"^impl(<.*>)? (!|core::marker::(Freeze|StructuralPartialEq|UnsafeUnpin) )")
+# These types are `#[doc(hidden)]`, but show up in the implementations of public traits.
+HIDDEN = re.compile(r"\b(Length|NodeSet)\b")
+OWN_PATH = re.compile(r"\brumormill\w*(::\w+)*")
+MODULES = re.compile(r"(?<![\w:])([a-z_][a-z0-9_]*::)+")
+
+
+def main() -> int:
+    current = current_api()
+    (TARGET / "api.txt").write_text("".join(f"{item}\n" for item in sorted(current)))
+
+    files = sorted(RELEASES.glob("*/api.txt"))
+    if not files:
+        sys.exit(f"no release in {RELEASES} has an api.txt")
+
+    spelled_out = {expand_self(item) for item in current}
+    status = 0
+    for file in files:
+        released = file.read_text().splitlines()
+        missing = [item for item in released if expand_self(item) not in spelled_out]
+        print(f"{file.relative_to(ROOT)}: {len(missing)} of {len(released)} items are gone or have changed")
+        for item in missing:
+            print(f"  {item}")
+            status = 1
+    return status
+
+
+def current_api() -> set[str]:
+    crates = [*PUBLIC_CRATES, *REEXPORTS]
+    document = ["cargo", "doc", "--locked", "--quiet", "--no-deps", "--lib", f"--target-dir={TARGET}"]
+    as_json = {"RUSTC_BOOTSTRAP": "1", "RUSTDOCFLAGS": "-Z unstable-options --output-format json"}
+    packages = [f"--package={crate}" for crate in crates]
+    subprocess.run(document + packages, cwd=ROOT, env=os.environ | as_json, check=True)
+
+    items = set()
+    for crate in crates:
+        json_file = TARGET / "doc" / f"{crate.replace('-', '_')}.json"
+        command = ["cargo", "public-api", "--omit=blanket-impls", f"--rustdoc-json={json_file}"]
+        for line in subprocess.check_output(command, cwd=ROOT, text=True).splitlines():
+            is_public = crate in PUBLIC_CRATES or is_reexported(crate, line)
+            if is_public and not IRRELEVANT.match(line) and not HIDDEN.search(line):
+                items.add(normalize(line))
+    return items
+
+
+def is_reexported(crate: str, line: str) -> bool:
+    # An `impl` belongs to the type that follows its trait.
+    subject = line.rpartition(" for ")[2] if line.startswith("impl") else line
+    path = OWN_PATH.search(subject)
+    if not path:
+        return False
+    names = path[0].split("::")
+    return len(names) > 1 and names[1] in REEXPORTS[crate]
+
+
+def normalize(line: str) -> str:
+    """Drops the private modules from a signature's types, so that moving a type changes nothing."""
+    path = OWN_PATH.search(line)
+    start = path.end() if path and not line.startswith("impl") else 0
+    return line[:start] + MODULES.sub("", line[start:])
+
+
+def expand_self(line: str) -> str:
+    """Replaces `Self` with the name of the method's type, which is how a derived method has it."""
+    method = re.search(r"\bfn [\w:]*::(\w+(?:<[^>]*>)?)::\w+", line)
+    return re.sub(r"\bSelf\b", method[1], line) if method else line
+
+
+if __name__ == "__main__":
+    sys.exit(main())
