@@ -110,7 +110,6 @@ pub(crate) struct ProgramNode {
     requested_writes: BTreeMap<u64, u64>,
     write_queue: WriteQueue,
     known_writes: BTreeSet<Dot>,
-    #[default(MemberView::new(NodeId(0), 0))]
     pub(crate) view: MemberView,
 }
 

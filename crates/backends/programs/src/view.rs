@@ -1,12 +1,14 @@
 //! Reconstructs a node's membership view from its log.
 
 use rumormill_protocol::{Event, NodeId, Status};
+use smart_default::SmartDefault;
 
 use crate::line_kind::LineKind;
 
 /// The status of every member as seen by one node.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, SmartDefault)]
 pub(crate) struct MemberView {
+    #[default(NodeId(0))]
     me: NodeId,
     statuses: Vec<Status>,
 }

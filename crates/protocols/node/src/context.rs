@@ -50,8 +50,8 @@ const RETAINED_OUTPUT_CAPACITY: usize = 8;
 
 /// Shared state and the output queue, passed to every subsystem.
 ///
-/// Any subsystem may read any field. Only `membership` changes `reconnect`, `healing_until` and the states
-/// in `members`, and only `node` opens and closes `links`.
+/// Any subsystem may read any field. Once the node has booted or joined, only `membership` changes `reconnect`,
+/// `healing_until` and the states in `members`. Only `node` opens and closes `links`.
 ///
 /// # Calling order
 ///
@@ -63,8 +63,9 @@ const RETAINED_OUTPUT_CAPACITY: usize = 8;
 ///    returns, because [`send_hello`](Self::send_hello) and [`checksum`](Self::checksum) read it.
 /// 3. Its driver drains [`pop_output`](Self::pop_output), which returns the outputs in the order they were queued.
 ///
-/// `send` takes its ID encoding from `links` at the time of the call, so a link must be opened or closed first.
-/// Nothing may be sent unless the node [has started](Self::is_started).
+/// `send` takes its ID encoding from `links`, so a connection event must update those before anything is sent.
+/// Sending to a peer without a link dials it. Nothing may be sent unless the node
+/// [has started](Self::is_started).
 #[derive(Debug)]
 pub(crate) struct Context {
     /// Timestamp of the input being handled.

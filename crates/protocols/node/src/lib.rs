@@ -1,7 +1,7 @@
 //! rumormill's gossip node: a sans-I/O implementation of membership, failure detection, state replication and
 //! leader election.
 //!
-//! Start with [`Node`] and [`Config`]. Each of these layers uses only those above it in the list:
+//! Start with [`Node`] and [`Config`]. From the bottom up, each layer uses only the earlier ones:
 //!
 //! 1. `util`, `riblt`, `dictionary`, `patch`, `member_state` and `id_encoding` are small building blocks.
 //! 2. `store` holds every node's writes.
@@ -18,7 +18,12 @@
 //! - A node's *generation* counts its restarts.
 //! - A *warm boot* starts a cluster with membership and state already converged. Its nodes are the
 //!   *initial members*.
-//! - Each writer numbers its writes with a *counter*. Its *version* is the highest counter that a node has.
+//! - Each writer numbers its writes with a *counter*. Its *version* is the highest counter that a node has, and a
+//!   *dot* is a writer with a counter, which identifies a write.
+//! - A *writer's log* has its latest write to each key. The *applied log* has the dots of all writers' recent
+//!   writes, in the order in which this node applied them.
+//! - A *shared key* is one that any node may write. Its concurrent writes are *siblings*.
+//! - A *page* is one message's worth of the full state.
 //! - A *link* is an open connection to a peer, together with the state that we keep for it.
 //! - *Sticky* peers are long-lived overlay neighbors, while *uniform* peers are picked at random. See
 //!   [`Peers`].

@@ -1,9 +1,9 @@
 //! The replicated key-value store, organized as one log per writer that holds its latest write to each key.
 //!
-//! This file, `log`, `compaction` and `siblings` define what the store means, and they are all that you need to
-//! follow a write. `key_index` describes the same writes as a set of hashes. The two folders only make it cheap:
-//! [`sharing`] lets thousands of stores fit in one process, and [`sizes`] tells the size of a message without
-//! encoding it.
+//! This file, `log`, `compaction` and `siblings` define what the store means. `NodeStore::copy_with` is the plain
+//! way to apply writes, and every other way must give the same log. `key_index` describes the same writes as a set
+//! of hashes. [`sharing`] holds the logs in a form that lets thousands of stores fit in one process, and [`sizes`]
+//! tells how large they are in a message.
 //!
 //! # Invariants
 //!
@@ -55,13 +55,14 @@ pub use self::{
 ///
 /// # Calling order
 ///
-/// 1. After [`new`](Self::new), call [`load`](Self::load) if the node has a warm boot. It discards all earlier writes.
+/// 1. After [`new`](Self::new), call [`load`](Self::load) before anything else if the node has a warm boot.
 /// 2. Change the logs. Local writes go through [`write`](Self::write), [`write_or_patch`](Self::write_or_patch),
 ///    [`delete`](Self::delete) or [`compact`](Self::compact). Those of other nodes go through [`apply`](Self::apply),
-///    [`merge`](Self::merge) or [`fill_gaps`](Self::fill_gaps).
-/// 3. Before the next change, pass each new write to [`resolve_local_write`](Self::resolve_local_write) or
-///    [`resolve_write`](Self::resolve_write), in order. Until then, the siblings of shared keys are out of date.
-///    A log from [`adopt`](Self::adopt) has no shared keys, so it needs no such call.
+///    [`adopt`](Self::adopt), [`merge`](Self::merge) or [`fill_gaps`](Self::fill_gaps), and leave through
+///    [`expire`](Self::expire).
+/// 3. Before the next change, pass each new write to a shared key to
+///    [`resolve_local_write`](Self::resolve_local_write) or [`resolve_write`](Self::resolve_write), in order. Until
+///    then, that key's siblings are out of date.
 /// 4. Call [`update_index`](Self::update_index) before reading the [`KeyIndex`], which doesn't follow by itself.
 ///
 /// All other reads are current at any time. A clone of [`state`](Self::state) never sees later changes.
@@ -69,7 +70,7 @@ pub use self::{
 pub(crate) struct NodeStore {
     state: Snapshot,
     shared_cache: Option<Arc<StoreCache>>,
-    shared: SharedKeys,
+    siblings: SharedKeys,
     /// New writes to shared keys that dropped part of their predecessor's causal context.
     lost_contexts: Vec<Dot>,
     has_expired_writes: bool,
@@ -93,7 +94,7 @@ impl NodeStore {
         let cache = self.shared_cache.as_ref().filter(|cache| cache.has_boot(&base));
         self.state = Snapshot::new(Some(base), cache.map(|cache| cache.histories.latest()));
         if has_shared_keys {
-            self.shared.load(&self.state);
+            self.siblings.load(&self.state);
         }
     }
 
@@ -293,7 +294,7 @@ impl NodeStore {
     fn append(&mut self, writer: NodeId, floor: u64, key: Key, value: Value, deletes: bool) -> Option<Entry> {
         let counter = self.version(writer).max(floor).checked_add(1)?;
         let context =
-            if is_multi_writer(&key) { self.shared.context(writer, &key, &self.state) } else { Vec::new() };
+            if is_multi_writer(&key) { self.siblings.context(writer, &key, &self.state) } else { Vec::new() };
         let metadata = WriteMetadata::new(deletes, context);
         let entry = Entry { dot: Dot { writer, counter }, key, value, metadata };
         (self.apply(std::slice::from_ref(&entry)) == [true]).then_some(entry)
@@ -329,25 +330,25 @@ impl NodeStore {
         if !is_multi_writer(&entry.key) {
             return None;
         }
-        Some(self.shared.handle_local_write(entry, &self.state))
+        Some(self.siblings.handle_local_write(entry, &self.state))
     }
 
     /// Updates the siblings after a write, or returns `None` if the key isn't shared. Must be called for
-    /// every new write, in the order they were applied.
+    /// every new write to a shared key, in the order they were applied.
     pub(crate) fn resolve_write(&mut self, dot: Dot) -> Option<ApplyResult> {
         let lost_context = self.lost_contexts.extract_if(.., |lost| *lost == dot).count() > 0;
         let entry = self.state.entry(dot).filter(|entry| is_multi_writer(&entry.key))?;
         let state = StateAfter::until(dot, &self.state);
-        let mut outcome = self.shared.handle_remote_write(entry, state);
+        let mut outcome = self.siblings.handle_remote_write(entry, state);
         if lost_context {
-            outcome.add(self.shared.recompute(&entry.key, state));
+            outcome.add(self.siblings.recompute(&entry.key, state));
         }
         Some(outcome)
     }
 
     /// Returns a shared key's current writes, sorted. More than one means a conflict.
     pub(crate) fn current_siblings(&self, key: &str) -> &[Dot] {
-        self.shared.current_siblings(key)
+        self.siblings.current_siblings(key)
     }
 
     /// Whether a key has a value for `writer`.

@@ -2,8 +2,8 @@
 //!
 //! # Invariants
 //!
-//! - Sharing never changes what a node stores or sends. `tests/suite/sharing.rs` compares the outputs with and
-//!   without a cache.
+//! - Sharing never changes what a node stores or sends. The slow test in `tests/suite/sharing.rs` compares the
+//!   outputs with and without a cache.
 //! - Whatever is shared is immutable, or only grows. A change replaces a whole `WriterLog`, and never affects an
 //!   earlier `Snapshot`.
 //! - A node takes another's log only after comparing the write that leads to it, since a peer may send anything.
@@ -12,7 +12,7 @@
 //! # The mechanisms
 //!
 //! A `Snapshot` starts as the warm boot's logs (`boot`), which all nodes share, and keeps those that have changed in
-//! `changed_logs`. To apply a write, `shortcuts` tries these in order, and stops at the first that yields a log:
+//! `changed_logs`. To apply a single write, `shortcuts` tries these in order, and stops at the first that yields a log:
 //!
 //! | | Mechanism | Applies if | The workload that needs it |
 //! | --- | --- | --- | --- |
@@ -21,8 +21,9 @@
 //! | 3 | `journal` | The log is long, so the write is appended without a copy | Writers with hundreds of keys or more |
 //! | 4 | `interning` | Always. It copies the log, and then looks for an equal one | Batches and repairs, after which nodes arrive at the same log on different paths |
 //!
-//! A node that had to use 2, 3 or 4 then records its step for the others. Without a `StoreCache`, as in a standalone
-//! node, only the journal applies.
+//! After 2, 3 or 4, a node records its step for the others, unless a restarted writer wrote to a shared key. A batch
+//! goes write by write if it is small or the log is long. Other batches, and those with a compaction marker, go
+//! straight to 4. Without a `StoreCache`, as in a standalone node, only the journal applies.
 //!
 //! Messages share memory too. `entry_list`, `state_page` and `version_list` refer to the sender's logs, so a receiver
 //! in the same process can adopt a log, or skip those that both have.

@@ -1,4 +1,5 @@
-//! Computes the sizes of logs, digests and pages, because the simulator can't afford to encode them.
+//! Computes the sizes of logs, digests and pages without encoding them. Every node needs those to split its messages,
+//! and the simulator also counts its bytes with them.
 //!
 //! # Invariants
 //!
@@ -7,15 +8,17 @@
 //! - A size before compression equals that of the real encoding. `wire/codec/estimate_tests.rs` compares them.
 //! - A running total equals what a scan of the logs would give. `Snapshot` updates it with each `LogChange`.
 //!
-//! | Size | Module | Accuracy |
+//! | Size before compression | Module | Accuracy |
 //! | --- | --- | --- |
-//! | A write or a log | `writes` | Exact. `approximate_bytes` is rougher, and only decides where messages are split |
+//! | A write or a log | `writes` | Exact. Batching and flow control use the rougher `approximate_bytes` |
 //! | A digest | `digest_totals` | Exact |
 //! | A page of the full state | `page_totals` | Exact |
-//! | A page after compression | `page_estimate` | Unbiased over many transfers |
 //!
-//! A new size or estimate gets a module here, which must not use `sharing`. `wire/codec/sizes.rs` chooses one for each
-//! kind of message.
+//! Sizes after compression need the codec, so `wire/codec/sizes.rs` computes or estimates them for each kind of
+//! message. For pages, `page_estimate` picks the sample that it compresses.
+//!
+//! A new size gets a module here, which must not use `sharing`, and a case in that file. If it is a running total,
+//! `Changes::record` in `sharing/snapshot.rs` has to update it.
 
 mod digest_totals;
 mod page_estimate;
