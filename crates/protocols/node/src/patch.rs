@@ -106,7 +106,9 @@ fn can_patch(base: &Entry, value_bytes: usize) -> bool {
 fn parse(base: &Entry, patch: &[u8]) -> Option<(Vec<u8>, usize)> {
     let mut reader = Reader::new(patch);
     let counter = reader.varint().ok()?;
-    let frame = [&FRAME_MAGIC, reader.take(reader.remaining()).ok()?].concat();
+    let mut frame = Vec::with_capacity(FRAME_MAGIC.len() + reader.remaining());
+    frame.extend_from_slice(&FRAME_MAGIC);
+    frame.extend_from_slice(reader.take(reader.remaining()).ok()?);
     let length = get_frame_content_size(&frame).ok()??.try_into().ok()?;
     (counter == base.dot.counter && can_patch(base, length)).then_some((frame, length))
 }
