@@ -65,6 +65,7 @@ class _Settings(dict):
 
 
 now = 0  # in nanoseconds
+node_count = 0  # node IDs are below this, including those of nodes that join later
 settings = _Settings()  # the scenario's [node] table, as strings
 _output, _timers, _nodes = [], [], {}
 _connections = itertools.count()
@@ -132,6 +133,10 @@ class Node:
         checksum = [] if value is None else [zlib.crc32(value)]
         self._say("received", *write_id, *checksum)
 
+    def has_writes_through(self, write_id):
+        """Reports that this write and all earlier ones of its writer have arrived or were superseded."""
+        self._say("applied", *write_id)
+
     @property
     def now(self):
         """The time in seconds."""
@@ -149,7 +154,7 @@ def run(make, lacks=(), keeps_state=False, setting_names=()):
     no failure detector. Set `keeps_state` if they are a key-value store. With `setting_names`, rumormill
     rejects any other [node] key.
     """
-    global now, _has_settings
+    global node_count, _has_settings
     for word in lacks:
         print("lacks", word)
     if keeps_state:
@@ -164,6 +169,8 @@ def run(make, lacks=(), keeps_state=False, setting_names=()):
         if word == "set":
             settings[rest[0]] = " ".join(rest[1:])
             _has_settings = True
+        elif word == "nodes":
+            node_count = int(rest[0])
         elif word == "start":
             instances += 1
             me, generation, seed, how, *known = rest

@@ -1,12 +1,12 @@
 //! The scenarios in `examples/papers`, which repeat published experiments.
 
-use std::path::Path;
+use std::{fs, path::Path, process::Command};
 
-use rumormill_results::{Status, Summary, metric};
+use rumormill_results::{Row, Status, Summary, metric};
 
 use crate::{
     measured::Measured,
-    support::{normalized_stdout, raw_command, summary},
+    support::{REPOSITORY, normalized_stdout, raw_command, summary},
 };
 
 pub(crate) fn run(arguments: &str) -> Summary {
@@ -37,4 +37,86 @@ fn lifeguard_cuts_false_positives_to_a_few_percent_of_swims() {
     });
 
     assert!(lifeguard / swim <= 0.03, "{lifeguard} with Lifeguard, {swim} without");
+}
+
+fn with_adapter(dir: &Path, adapter: &str, arguments: &str) -> Command {
+    let mut command = raw_command(dir, &format!("run {arguments} --runs 1 --quiet --out out"));
+    command.args(["--library", &format!("python3 -B '{REPOSITORY}/examples/papers/{adapter}'")]);
+    command
+}
+
+fn rows_of(dir: &Path, adapter: &str, arguments: &str) -> Vec<Row> {
+    normalized_stdout(&mut with_adapter(dir, adapter, arguments), 0);
+    summary(&dir.join("out")).rows
+}
+
+/// The payload of all `delta` messages in the measured phase.
+fn delta_bytes(row: &Row) -> f64 {
+    let conditions = row.conditions.as_ref().expect("the row has run");
+    let (_, per_second) =
+        row.metrics.iter().find(|(metric, _)| metric.name() == "bandwidth-for-delta").expect("a metric");
+    per_second.number * conditions.nodes as f64 * conditions.measured_seconds
+}
+
+/// The totals are those of the `gset` runs in `evaluation/icde19.tar.gz` of github.com/vitorenesduarte/exp.
+#[test]
+#[ignore = "slow, and requires Python"]
+fn a_fixed_graph_sends_as_many_elements_as_in_enes_et_al() {
+    let mesh = [4_735_324.0, 4_601_128.0, 4_585_703.0, 89_944.0, 68_919.0];
+    let tree = [2_187_255.0, 2_149_624.0, 21_000.0, 42_000.0, 21_000.0];
+
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    fs::copy(format!("{REPOSITORY}/examples/papers/enes-library.toml"), dir.path().join("enes.toml"))
+        .expect("writable");
+    let rows = rows_of(dir.path(), "graph_push.py", "enes.toml");
+
+    assert_eq!(rows.len(), 10);
+    for (row, published) in rows.iter().zip(mesh.into_iter().chain(tree)) {
+        let elements = delta_bytes(row) / 4.0;
+        assert!((elements / published - 1.0).abs() < 0.02, "{}: {elements}", row.point);
+    }
+}
+
+/// With BP and RR, an element crosses each link in both directions, except for the n - 1 on which it first arrives.
+#[test]
+#[ignore = "requires Python"]
+fn an_edge_list_decides_how_often_an_element_is_sent() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let scenario = "cluster.nodes = 5\nphases.warm_up = '0s'\n\
+        stage = [{ duration = '10s', writes_per_second = 2 }, { duration = '10s', writes_per_second = 0 }]";
+    fs::write(dir.path().join("five.toml"), scenario).expect("writable");
+    let path = "0 1\n1 2\n2 3\n3 4\n";
+    let as_saved = "\u{feff}# A ring with a chord\r\n0,1\r\n1\t2 {}\r\n\r\n2 3\r\n3 4\r\n4 0\r\n0 2\r\n2 0";
+    for (name, edges) in [("path", path), ("chord", as_saved), ("wrong", "0 1\n1 5\n")] {
+        fs::write(dir.path().join(name), edges).expect("writable");
+    }
+
+    let rows = rows_of(dir.path(), "graph_push.py", "five.toml --set node.graph=path,chord");
+    for (row, links) in rows.iter().zip([4.0, 6.0]) {
+        assert_eq!((delta_bytes(row) / 4.0).round(), 20.0 * (2.0 * links - 4.0), "{}", row.point);
+        assert_eq!(row.metrics.count(metric::UNDELIVERED), 0);
+    }
+
+    let mut wrong = with_adapter(dir.path(), "graph_push.py", "five.toml --set node.graph=wrong --overwrite");
+    let stderr = String::from_utf8(wrong.output().expect("the binary runs").stderr).expect("UTF-8");
+    assert!(stderr.contains("wrong, line 2"), "{stderr}");
+}
+
+/// Each node starts one exchange per second, in which two messages carry deltas.
+#[test]
+#[ignore = "requires Python"]
+fn a_message_limit_caps_the_deltas_of_an_overloaded_cluster() {
+    const NODES: f64 = 10.0;
+
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let options =
+        "--nodes 10 --rate 30 --duration 20s --set cluster.keys_per_node=1000 --set node.mtu=5,1000";
+    let [limited, free] = &rows_of(dir.path(), "scuttlebutt.py", options)[..] else { panic!("two rows") };
+
+    // A delta has three words. Each exchange also has two steps and one vector of versions.
+    let exchange_bytes = 4.0 * (2.0 * 5.0 * 3.0 + 2.0 + NODES);
+    let used = delta_bytes(limited) / (20.0 * NODES * exchange_bytes);
+    assert!((0.9..=1.01).contains(&used), "{used}");
+    assert!(limited.number(metric::CONVERGENCE) > 3.0 * free.number(metric::CONVERGENCE));
+    assert_eq!(free.metrics.count(metric::UNDELIVERED), 0);
 }
