@@ -42,11 +42,12 @@ def main() -> int:
     if not files:
         sys.exit(f"no release in {RELEASES} has an api.txt")
 
-    spelled_out = {expand_self(item) for item in current}
+    aliases = dict(re.findall(r"^pub type [\w:]*::(\w+::\w+) = (.+)$", "\n".join(current), re.MULTILINE))
+    spelled_out = {expand_self(item, aliases) for item in current}
     status = 0
     for file in files:
         released = file.read_text().splitlines()
-        missing = [item for item in released if expand_self(item) not in spelled_out]
+        missing = [item for item in released if expand_self(item, aliases) not in spelled_out]
         print(f"{file.relative_to(ROOT)}: {len(missing)} of {len(released)} items are gone or have changed")
         for item in missing:
             print(f"  {item}")
@@ -89,10 +90,13 @@ def normalize(line: str) -> str:
     return line[:start] + MODULES.sub("", line[start:])
 
 
-def expand_self(line: str) -> str:
-    """Replaces `Self` with the name of the method's type, which is how a derived method has it."""
+def expand_self(line: str, aliases: dict[str, str]) -> str:
+    """Spells out `Self` and its associated types, which is how a derived method has them."""
     method = re.search(r"\bfn [\w:]*::(\w+(?:<[^>]*>)?)::\w+", line)
-    return re.sub(r"\bSelf\b", method[1], line) if method else line
+    if not method:
+        return line
+    line = re.sub(r"\bSelf(::\w+)", lambda found: aliases.get(method[1] + found[1], found[0]), line)
+    return re.sub(r"\bSelf\b", method[1], line)
 
 
 if __name__ == "__main__":

@@ -130,7 +130,7 @@ def copy_go_package(directory: pathlib.Path, module: pathlib.Path) -> None:
         if "github.com/hashicorp/memberlist" in code:
             sources.insert(0, HELPERS / "go/transport.go")
 
-    (module / "go.mod").write_text("module vetted\n\ngo 1.25\n")
+    (module / "go.mod").write_text("module vetted\n\ngo 1.27\n")
     for path in [*sources, *directory.glob("go.mod"), *directory.glob("go.sum")]:
         shutil.copy(path, module)
 
