@@ -27,6 +27,8 @@ zstd-cpu 1 the CPU time of 100 real nodes with and without zstd
 optimizations 1 what zstd, digests, deltas, the dictionary and patches each save
 strategies 3 version vectors, hash trees and IBLTs by cluster size and by write rate
 node-cost 3 bandwidth, CPU and memory of 20 standalone nodes (needs network namespaces)
+baselines 2 gossip, a central hub and a full mesh from 10 to 1,000 nodes
+memberlist-1000 45 real memberlist and our node at 1,000 nodes, calm and in a rolling restart (needs Go)
 intervals 1 the periodic strategies by sync interval
 detection 2 detection latency and false positives vs. loss, 1,000 nodes
 epidemics 1 rounds of push and push-pull with three kinds of calls
@@ -46,6 +48,9 @@ load 3 load tests of full-state and delta gossip on 10 Mbit/s links
 real-load 15 three load tests of 100 real nodes with each of two kinds of values
 machine-limit 30 real nodes vs. the floor benchmark
 criterion 16 all criterion benchmarks, with their default measurement times
+memberlist 2 the memberlist model in the scenarios that validate it
+memberlist-real 40 the Go library and real Serf agents in the same scenarios (needs Go, serf and root)
+coordinator 2 the throughput and incoming traffic of a coordinator with 50 agents
 library 3 simulated and real memberlist (needs Go and golang-github-hashicorp-memberlist-dev)
 "
 
@@ -74,6 +79,7 @@ main() {
     fi
 
     RUMORMILL=$(realpath "$(command -v "$RUMORMILL")")
+    export RUMORMILL PYTHONDONTWRITEBYTECODE=1
     scratch=$(mktemp -d)
     images=docs/images
     [[ -z $quick ]] || images=$scratch
@@ -197,6 +203,42 @@ node_cost() {
     save summary.json scenario.toml
 }
 
+baselines() {
+    local home=$directory nodes=10,100,1k protocol
+    [[ -z $quick ]] || nodes=10,20
+    for protocol in central all-to-all; do
+        run run --on sim --nodes "$nodes" --protocol "$protocol" --runs 1 --set phases.crash_round=false
+        directory=$home/$protocol save summary.json scenario.toml
+    done
+}
+
+# The scenarios and the adapter are those of the league, and so are the two tuned configurations.
+memberlist_1000() {
+    local home=$directory league=benches/league nodes=1k scenario name
+    [[ -z $quick ]] || nodes=30
+    (cd "$league/entries/memberlist" &&
+        ../../../../examples/library/go/build.sh . "$scratch/memberlist" memberlist.go ../../../../examples/library/go/transport.go)
+    local -A variants=(
+        [memberlist]='--library memberlist'
+        [memberlist-fast]='--library memberlist --set node.gossip_interval=20ms --set node.probe_interval=500ms
+            --set node.probe_timeout=250ms --set node.suspicion_mult=16'
+        [memberlist-cheap]='--library memberlist --set node.gossip_interval=400ms --set node.probe_interval=3s
+            --set node.push_pull_interval=2m --set node.udp_buffer_size=8000 --set node.retransmit_mult=3'
+        [delta-tree]='--sync delta-tree --fidelity quic'
+        [delta]='--sync delta --interval 125ms --fidelity quic'
+    )
+    # Real memberlist is slow at this size, so the rolling restart is half as long as the league's.
+    local -A options=([services]='--loss 0' [restarts]='--set fault.nodes=10 --set fault.over=30s --duration 30s')
+    for scenario in services restarts; do
+        for name in "${!variants[@]}"; do
+            # shellcheck disable=SC2086 # Word splitting is intended.
+            PATH=$scratch:$PATH run run "$league/scenarios/$scenario.toml" --on sim --nodes "$nodes" --runs 3 \
+                ${options[$scenario]} ${variants[$name]}
+            directory=$home/$scenario/$name save summary.json
+        done
+    done
+}
+
 intervals() {
     run compare --on sim --sync full,delta,delta-push --interval 500ms,1s,2s ${quick:+--nodes 10} \
         --set phases.crash_round=false
@@ -219,12 +261,15 @@ epidemics() {
 }
 
 papers() {
-    local results=$directory file
+    local results=$directory file library
     for file in examples/papers/*.toml; do
         [[ -z $quick || $file == */swim-load.toml ]] || continue
-        run run "$file"
+        # A scenario that needs an adapter names it in its first comment.
+        library=$(sed -n 's/^#.* --library "\(.*\)"$/\1/p' "$file")
+        run run "$file" ${library:+--library "$library"}
         directory=$results/$(basename "$file" .toml)
-        save summary.json scenario.toml
+        save summary.json
+        [[ -n $library ]] || save scenario.toml
     done
 }
 
@@ -351,20 +396,30 @@ real_load() {
 machine_limit() {
     [[ -z $quick ]] || return 0
     scripts/machine-limit.py --out "$scratch" >"$scratch/table.md"
-    save_from "$scratch" measurements.json table.md
+    save_timings measurements.json table.md
 }
 
 criterion() {
     [[ -z $quick ]] || return 0
     CRITERION_HOME=$scratch/criterion cargo bench --locked --quiet -- --noplot >/dev/null
     scripts/criterion-table.py "$scratch/criterion" --json >"$scratch/timings.json"
+    save_timings timings.json
+}
 
-    local commit
-    commit=$(git rev-parse --short HEAD)
-    git diff --quiet HEAD -- 'Cargo.*' '*.rs' || commit+=-dirty
-    printf '%s, %d cores, %s, Rust %s, commit %s\n' "$(sed -n '/^model name/{s/.*: //p;q}' /proc/cpuinfo)" "$(nproc)" \
-        "$(uname -sm)" "$(rustc --version | cut -d' ' -f2)" "$commit" >"$scratch/machine.txt"
-    save_from "$scratch" timings.json machine.txt
+memberlist() {
+    scripts/compare-memberlist.py model ${quick:+--runs 1 --out "$scratch"}
+}
+
+memberlist_real() {
+    [[ -z $quick ]] || return 0
+    scripts/compare-memberlist.py go
+    scripts/compare-memberlist.py serf
+}
+
+coordinator() {
+    [[ -z $quick ]] || return 0
+    cargo bench --locked --quiet --bench coordinator >"$scratch/output.txt"
+    save_timings output.txt
 }
 
 library() {
@@ -401,6 +456,16 @@ save_from() {
             cp "$file" "$target"
         done
     done
+}
+
+# save_timings FILE...: saves files that don't name their machine, along with a description of it.
+save_timings() {
+    local commit
+    commit=$(git rev-parse --short HEAD)
+    git diff --quiet HEAD -- 'Cargo.*' '*.rs' || commit+=-dirty
+    printf '%s, %d cores, %s, Rust %s, commit %s\n' "$(sed -n '/^model name/{s/.*: //p;q}' /proc/cpuinfo)" "$(nproc)" \
+        "$(uname -sm)" "$(rustc --version | cut -d' ' -f2)" "$commit" >"$scratch/machine.txt"
+    save_from "$scratch" "$@" machine.txt
 }
 
 # save PATTERN...: saves files of the last command.

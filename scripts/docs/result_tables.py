@@ -14,13 +14,21 @@ import criterion_data
 
 SAVED = pathlib.Path(__file__).resolve().parents[2] / "bench-results"
 
+# The files that the current table has read, relative to SAVED.
+sources = []
+
+
+def read_text(name):
+    sources.append(name)
+    return (SAVED / name).read_text()
+
 
 def read_json(name):
-    return json.loads((SAVED / name).read_text())
+    return json.loads(read_text(name))
 
 
 def read_csv(name):
-    return list(csv.DictReader((SAVED / name).read_text().splitlines()))
+    return list(csv.DictReader(read_text(name).splitlines()))
 
 
 def read_valid(result):
@@ -161,6 +169,12 @@ def figure(result, variant, metric):
     return show(variant_row(result, variant)["metrics"][metric])
 
 
+def memory(result):
+    """The peak memory of a result's runs, for use in a sentence."""
+    peak = max(run["metrics"]["harness-memory"] for run in read_valid(result)["runs"])
+    return f"{peak / 1e9:.1f} GB"
+
+
 def crash_cost(variant):
     """The additional bytes that a node sends in the measured phase if ten others crash."""
     calm, crash = (variant_row(f"failures/{scenario}", variant) for scenario in ("calm", "crash"))
@@ -248,6 +262,8 @@ def papers():
     formats = {"bandwidth-mean": bandwidth, "convergence-p50": duration, "reliability": "{:.1%}".format}
     rows = []
     for file in sorted((SAVED.parent / "examples/papers").glob("*.toml")):
+        if "# published:" not in file.read_text():
+            continue
         summary = read_valid(f"papers/{file.stem}")
         checked = {result["threshold"] for result in summary["thresholds"]}
 
@@ -260,7 +276,7 @@ def papers():
             show = formats.get(metric, significant)
             measured = ", ".join(show(row["metrics"][metric]) for row in summary["rows"])
             accepted = ", ".join(f"`{threshold.partition(' ')[2]}`" for threshold in thresholds)
-            rows.append([f"[{file.stem}](#{file.stem})", f"`{metric}`", published, measured, accepted])
+            rows.append([f"`{file.stem}`", f"`{metric}`", published, measured, accepted])
     return table(["Experiment", "Metric", "Published", "Measured", "Thresholds"], rows)
 
 
@@ -356,18 +372,6 @@ def cassandra():
     return table(VERSUS_HEAD, rows)
 
 
-def lifeguard():
-    rows = [
-        [
-            f"`{name}`",
-            *(f"{own:g}% ({paper:g}%)" for own, paper in zip(row["percent_of_swim"], row["paper_percent"])),
-        ]
-        for name, row in read_json("lifeguard/table.json").items()
-        if name != "off"
-    ]
-    return table(["`node.lifeguard`", "False positives", "At healthy nodes", "Messages", "Bytes"], rows)
-
-
 def real_load_tests(values):
     tests = [test for number in (1, 2, 3) for test in read_valid(f"real-load/{values}-{number}")["load"]]
     if not all(test["confirmed"] for test in tests):
@@ -406,7 +410,27 @@ def real_load():
 
 
 def machine_limit():
-    return (SAVED / "machine-limit/table.md").read_text().strip()
+    return read_text("machine-limit/table.md").strip()
+
+
+def coordinator():
+    found = re.findall(
+        r"^(\S+)\n.*?([\d.]+) M deliveries/s.*?(\d+) kB/s", read_text("coordinator/output.txt"), re.S | re.M
+    )
+    # benches/benches/coordinator.rs has 50 agents, and delivers 1,000 writes/s to 10,000 nodes.
+    rows = []
+    for name, rate, kilobytes in found:
+        per_delivery = 50 * 1e3 * int(kilobytes) / 1e7
+        megabits = per_delivery * 8 * (10_000 / 60) * 10_000 / 1e6
+        rows.append(
+            [
+                f"`{name}`",
+                f"{significant(float(rate))} million",
+                f"{per_delivery:.1f} B",
+                f"{megabits:.0f} Mbit/s",
+            ]
+        )
+    return table(["Strategy", "Deliveries per second", "Received per delivery", "At 1/min/node"], rows)
 
 
 # The benchmarks that the guide quotes, and what their throughput counts.
@@ -435,15 +459,15 @@ def criterion():
         throughput = bandwidth(rate) if unit == "bytes" else f"{float(f'{rate:.3g}'):,.0f} {unit}/s"
         rows.append([f"`{name}`", criterion_data.duration(time_ns), throughput])
 
-    machine = (SAVED / "criterion/machine.txt").read_text()
-    return machine + "\n" + table(["Benchmark", "Mean time", "Throughput"], rows)
+    return table(["Benchmark", "Mean time", "Throughput"], rows)
 
 
 TABLES = {
     function.__name__.replace("_", "-"): function
     for function in (
-        backends, backends_10000, capacity, cassandra, classic, crash_cost, criterion, detection, epidemics,
-        failures, figure, highest_passing, hosts, hosts_writes, intervals, lifeguard, lifeguard_ratio,
-        machine_limit, memberlist, memberlist_false_positives, papers, ratios, real_load, serf, sizes,
+        backends, backends_10000, capacity, cassandra, classic, coordinator, crash_cost, criterion, detection,
+        epidemics, failures, figure, highest_passing, hosts, hosts_writes, intervals,
+        lifeguard_ratio, machine_limit, memory, memberlist, memberlist_false_positives, papers, ratios,
+        real_load, serf, sizes,
     )
 }  # fmt: skip

@@ -5,7 +5,8 @@
     scripts/docs/update-docs.py --check   exits with code 1 if any of them is out of date
 
 A page marks a generated block with `<!-- generated: NAME [ARGUMENT...] -->` and `<!-- end -->`, where NAME is
-a key of BLOCKS. RUMORMILL names the program [target/release/rumormill].
+a key of BLOCKS. A table ends with its results' warnings, and with the command and the CPU that measured them.
+RUMORMILL names the program [target/release/rumormill].
 """
 
 import argparse
@@ -18,6 +19,7 @@ import subprocess
 import sys
 import tempfile
 
+import comparisons
 import optimizations
 import result_tables
 
@@ -25,10 +27,10 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 PROGRAM = ROOT / os.environ.get("RUMORMILL", "target/release/rumormill")
 PAGES = [
     *ROOT.glob("*.md"),
-    ROOT / "benches/README.md",
     *ROOT.glob("docs/**/*.md"),
-    *ROOT.glob("bench-results/*/README.md"),
 ]
+# The results whose real software is measured separately.
+SCRIPT_NAMES = {name: f"{name} {name}-real" for name in ("cassandra", "memberlist")}
 PLOTS = {
     "sizes": "Bandwidth vs. cluster size",
     "strategies/sizes": "Bandwidth vs. cluster size",
@@ -67,13 +69,47 @@ def plot(result, title):
         return pathlib.Path(home, "plot.svg").read_text()
 
 
-BLOCKS = {"output": output} | result_tables.TABLES | optimizations.TABLES
+BLOCKS = {"output": output} | result_tables.TABLES | optimizations.TABLES | comparisons.TABLES
 
 
 def block(markers):
     name, *arguments = markers[2].split()
     newline = "\n" if markers[1].endswith("\n") else ""
-    return markers[1] + BLOCKS[name](*arguments) + newline + markers[3]
+    result_tables.sources.clear()
+    text = BLOCKS[name](*arguments)
+    if text.endswith("|"):
+        text += footer(list(dict.fromkeys(result_tables.sources)))
+    return markers[1] + text + newline + markers[3]
+
+
+def footer(files):
+    summaries = {
+        file.removesuffix("/summary.json"): result_tables.read_json(file)
+        for file in files
+        if file.endswith("summary.json")
+    }
+    by_code = {}
+    for result, summary in summaries.items():
+        for warning in summary["warnings"]:
+            prefix = f"{result}, " if len(summaries) > 1 else ""
+            rows = by_code.setdefault(warning["code"], (warning["text"], []))[1]
+            rows += [prefix + row for row in warning["rows"] or ["all rows"]]
+    lines = [warning_line(code, text, rows) for code, (text, rows) in by_code.items()]
+
+    folders = [result_tables.SAVED / name for name in dict.fromkeys(file.split("/")[0] for file in files)]
+    machines = {summary["machine"]["cpu_model"] for summary in summaries.values()}
+    machines |= {file.read_text().strip() for folder in folders for file in folder.glob("machine.txt")}
+    where = f" ({'; '.join(sorted(machines))})" if machines else ""
+    names = " ".join(SCRIPT_NAMES.get(folder.name, folder.name) for folder in folders)
+    lines.append(f"Measured by `scripts/regenerate-results.sh {names}`{where}.")
+    return "\n\n<sub>" + "<br>\n".join(lines) + "</sub>"
+
+
+def warning_line(code, text, rows):
+    first, *others = rows
+    where = f"{first} and {len(others)} more" if others else first
+    sentence = re.split(r"(?<=\.) (?=[A-Z])", text)[0]
+    return f"Warning `{code}` ({where}): {sentence}"
 
 
 def regenerate(page):
