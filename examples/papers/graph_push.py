@@ -2,18 +2,22 @@
 
     rumormill run examples/papers/enes-library.toml --library "python3 examples/papers/graph_push.py"
 
-node.graph is one of GRAPHS, or a file with one edge per line, such as `0 3` or `0,3`. Further columns and `#`
-comments are ignored. node.mode says what a node pushes to each neighbor once per second:
+node.graph is one of GRAPHS, or a UTF-8 file with one edge per line, such as `0 3` or `0,3`. It must connect
+all nodes, whose IDs start at 0. Attributes such as `{}` or `1.5` and `#` comments are ignored. node.mode says
+what a node pushes to each neighbor once per second:
 
     state     its whole set
     classic   every delta that has added to its set since the last round, as it arrived
     bp        the same, but not back to the neighbor that sent it
     rr        only the elements that were new
     bp-rr     both
+
+As in the paper, links are assumed to be reliable, so only `state` repairs a loss or fills a restarted node.
 """
 
 import functools
 import pathlib
+import re
 import struct
 import sys
 from collections.abc import Callable
@@ -36,8 +40,8 @@ GRAPHS: dict[str, Callable[[int, int, int], bool]] = {
 }
 
 # An element of the set is the ID of its write: the writer and its count.
-ELEMENT = struct.Struct(">HH")
-ELEMENTS_PER_DATAGRAM = 16_000
+ELEMENT = struct.Struct(">IQ")
+ELEMENTS_PER_DATAGRAM = 5_000
 type Element = tuple[int, int]
 
 
@@ -52,6 +56,12 @@ def neighbors(graph: str, nodes: int) -> list[list[int]]:
     for a, b in edges:
         peers[a].add(b)
         peers[b].add(a)
+
+    reached, frontier = {0}, {0}
+    while frontier := set().union(*(peers[node] for node in frontier)) - reached:
+        reached |= frontier
+    if missing := set(range(nodes)) - reached:
+        sys.exit(f"{graph} has no path from node 0 to node {min(missing)}, and --nodes is {nodes}")
     return [sorted(others - {node}) for node, others in enumerate(peers)]
 
 
@@ -63,25 +73,33 @@ def read_edges(path: str, nodes: int) -> set[tuple[int, int]]:
 
     edges = set()
     for number, line in enumerate(lines, 1):
-        match line.partition("#")[0].replace(",", " ").split():
+        match re.findall(r'[^\s,;"]+', line.partition("#")[0]):
             case []:
                 pass
+            case [_, _, third, *_] if third.isdecimal():
+                sys.exit(f"{path}, line {number}: {line!r} could be an adjacency list. Keep two IDs per line")
             case [a, b, *_] if a.isdecimal() and b.isdecimal() and max(int(a), int(b)) < nodes:
                 edges.add((int(a), int(b)))
             case _:
-                sys.exit(f"{path}, line {number}: expected two node IDs from 0 to {nodes - 1}")
+                sys.exit(
+                    f"{path}, line {number}: {line!r} is not two IDs from 0 to --nodes - 1 = {nodes - 1}"
+                )
     return edges
 
 
 class Node(rumormill.Node):
     me: int
+    generation: int
     random: Random
     write_id: Element
+    writes_have_begun = False
 
     def start(self, members: list[int]) -> None:
         self.mode = rumormill.settings.get("mode", "bp-rr")
         if self.mode not in MODES:
             sys.exit(f"node.mode must be one of {', '.join(MODES)}")
+        if self.generation == 0 and Node.writes_have_begun:
+            sys.exit("the graph is fixed, so new nodes can't join")
 
         self.peers = neighbors(rumormill.settings.get("graph", "mesh4"), rumormill.node_count)[self.me]
         self.state: set[Element] = set()
@@ -90,6 +108,7 @@ class Node(rumormill.Node):
         self.wake_after(self.random.random())
 
     def write(self, key: str, value: bytes) -> None:
+        Node.writes_have_begun = True
         self.state.add(self.write_id)
         self.deltas.append((self.me, {self.write_id}))
 

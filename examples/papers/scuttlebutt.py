@@ -3,7 +3,8 @@
     rumormill run examples/papers/scuttlebutt-library.toml --library "python3 examples/papers/scuttlebutt.py"
 
 Once per second, each node runs a push-pull exchange with a random peer. A message has at most node.mtu deltas
-[100], each of which is a writer, a key and a version. Values aren't carried, and nodes must not restart.
+[100], each of which is a writer, a key and a version. Values aren't carried. As in the paper, every node
+knows all others from the start, and a writer never restarts.
 """
 
 import itertools
@@ -23,12 +24,20 @@ REQUEST, REPLY, LAST = range(3)
 
 class Node(rumormill.Node):
     me: int
+    generation: int
     random: Random
     write_id: tuple[int, int]
+    writes_have_begun = False
 
     def start(self, members: list[int]) -> None:
-        self.peers = members
-        self.mtu = int(rumormill.settings.get("mtu", 100))
+        mtu = rumormill.settings.get("mtu", "100")
+        if not mtu.isdecimal() or int(mtu) == 0:
+            sys.exit(f"node.mtu must be a number of deltas above 0, not {mtu!r}")
+        if self.generation == 0 and Node.writes_have_begun:
+            sys.exit("the membership is fixed, so new nodes can't join")
+
+        self.peers = [node for node in range(rumormill.node_count) if node != self.me]
+        self.mtu = int(mtu)
         self.versions = [0] * rumormill.node_count
         # For each writer, the version of each key, oldest first.
         self.logs: list[dict[int, int]] = [{} for _ in self.versions]
@@ -36,6 +45,9 @@ class Node(rumormill.Node):
         self.wake_after(self.random.random())
 
     def write(self, key: str, value: bytes) -> None:
+        if self.generation > 0:
+            sys.exit("versions have no generation, so a writer can't restart")
+        Node.writes_have_begun = True
         self.store(self.me, self.key_numbers.setdefault(key, len(self.key_numbers)), self.write_id[1])
 
     def store(self, writer: int, key: int, version: int) -> None:

@@ -7,7 +7,7 @@ use humantime::format_duration;
 use itertools::Itertools;
 use rumormill_input::{read_trace, read_values};
 use rumormill_node::SyncStrategy;
-use rumormill_protocol::{Error, parse_bytes_per_second, secret::redact};
+use rumormill_protocol::{Error, SubjectKind, parse_bytes_per_second, secret::redact};
 use rumormill_scenario::{DeclaredProtocol, RUMORMILL, ScenarioBuilder, TraceWindow};
 
 use super::lists;
@@ -334,9 +334,11 @@ fn require_node_key(builder: &ScenarioBuilder, option: &str, name: &str) -> Resu
         name.contains(word)
             || protocol.key(name).is_some_and(|key| key.summary().to_lowercase().contains(word))
     };
-    let mut own: Vec<_> = protocol.key_names().filter(is_similar).collect();
+    // The keys that we declare for a library describe it, and don't configure it.
+    let is_setting = |name: &&str| protocol.kind != SubjectKind::Library || protocol.key(name).is_none();
+    let mut own: Vec<_> = protocol.key_names().filter(is_setting).filter(is_similar).collect();
     if own.is_empty() {
-        own.extend(protocol.key_names());
+        own.extend(protocol.key_names().filter(is_setting));
     } else if own.iter().any(|name| name.contains("gossip")) {
         own.retain(|name| name.contains("gossip"));
     }

@@ -50,6 +50,18 @@ fn rows_of(dir: &Path, adapter: &str, arguments: &str) -> Vec<Row> {
     summary(&dir.join("out")).rows
 }
 
+/// What the adapter says when it refuses to run.
+fn refusal(dir: &Path, adapter: &str, arguments: &str) -> String {
+    let output =
+        with_adapter(dir, adapter, &format!("{arguments} --overwrite")).output().expect("the binary runs");
+    let stderr = String::from_utf8(output.stderr).expect("UTF-8");
+    assert!(!output.status.success() && !stderr.contains("Traceback"), "{arguments}: {stderr}");
+    stderr.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
+/// The size of a set element in `graph_push.py`.
+const ELEMENT_BYTES: f64 = 12.0;
+
 /// The payload of all `delta` messages in the measured phase.
 fn delta_bytes(row: &Row) -> f64 {
     let conditions = row.conditions.as_ref().expect("the row has run");
@@ -72,7 +84,7 @@ fn a_fixed_graph_sends_as_many_elements_as_in_enes_et_al() {
 
     assert_eq!(rows.len(), 10);
     for (row, published) in rows.iter().zip(mesh.into_iter().chain(tree)) {
-        let elements = delta_bytes(row) / 4.0;
+        let elements = delta_bytes(row) / ELEMENT_BYTES;
         assert!((elements / published - 1.0).abs() < 0.02, "{}: {elements}", row.point);
     }
 }
@@ -86,20 +98,56 @@ fn an_edge_list_decides_how_often_an_element_is_sent() {
         stage = [{ duration = '10s', writes_per_second = 2 }, { duration = '10s', writes_per_second = 0 }]";
     fs::write(dir.path().join("five.toml"), scenario).expect("writable");
     let path = "0 1\n1 2\n2 3\n3 4\n";
-    let as_saved = "\u{feff}# A ring with a chord\r\n0,1\r\n1\t2 {}\r\n\r\n2 3\r\n3 4\r\n4 0\r\n0 2\r\n2 0";
-    for (name, edges) in [("path", path), ("chord", as_saved), ("wrong", "0 1\n1 5\n")] {
+    let as_saved =
+        "\u{feff}# A ring with a chord\r\n0,1\r\n1\t2 {}\r\n\r\n\"2\";\"3\"\r\n3 4 0.5\r\n4 0\r\n0 2\r\n2 0";
+    for (name, edges) in [("path", path), ("chord", as_saved)] {
         fs::write(dir.path().join(name), edges).expect("writable");
     }
 
     let rows = rows_of(dir.path(), "graph_push.py", "five.toml --set node.graph=path,chord");
     for (row, links) in rows.iter().zip([4.0, 6.0]) {
-        assert_eq!((delta_bytes(row) / 4.0).round(), 20.0 * (2.0 * links - 4.0), "{}", row.point);
+        assert_eq!((delta_bytes(row) / ELEMENT_BYTES).round(), 20.0 * (2.0 * links - 4.0), "{}", row.point);
         assert_eq!(row.metrics.count(metric::UNDELIVERED), 0);
     }
+}
 
-    let mut wrong = with_adapter(dir.path(), "graph_push.py", "five.toml --set node.graph=wrong --overwrite");
-    let stderr = String::from_utf8(wrong.output().expect("the binary runs").stderr).expect("UTF-8");
-    assert!(stderr.contains("wrong, line 2"), "{stderr}");
+#[test]
+#[ignore = "requires Python"]
+fn the_adapters_name_what_they_cannot_run() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    for (edges, cause) in [
+        ("0 1\n1 4\n", "line 2: '1 4' is not two IDs"),
+        ("source,target\n0,1\n", "line 1: 'source,target'"),
+        ("0 1 3\n1 2\n2 3\n", "could be an adjacency list"),
+        ("0 1\n2 3\n", "no path from node 0 to node 2"),
+        ("1 2\n2 3\n", "no path from node 0 to node 1"),
+        ("", "no path from node 0 to node 1"),
+    ] {
+        fs::write(dir.path().join("edges"), edges).expect("writable");
+        let said = refusal(dir.path(), "graph_push.py", "--nodes 4 --set node.graph=edges");
+        assert!(said.contains(cause), "{said}");
+    }
+
+    for (adapter, options, cause) in [
+        ("graph_push.py", "--preset churn", "can't join"),
+        ("graph_push.py", "--interval 100ms", "its own keys: node.graph, node.mode"),
+        ("scuttlebutt.py", "--preset churn", "can't join"),
+        ("scuttlebutt.py", "--preset restart", "can't restart"),
+        ("scuttlebutt.py", "--set node.mtu=0", "node.mtu must be"),
+        ("scuttlebutt.py", "--set node.mtu=1400B", "node.mtu must be"),
+    ] {
+        let said = refusal(dir.path(), adapter, &format!("--nodes 12 {options}"));
+        assert!(said.contains(cause), "{said}");
+    }
+}
+
+#[test]
+#[ignore = "requires Python"]
+fn whole_sets_reach_every_node_after_a_restart() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let rows = rows_of(dir.path(), "graph_push.py", "--nodes 12 --preset restart --set node.mode=state");
+    assert!(rows[0].metrics.count(metric::WRITES) > 0);
+    assert_eq!(rows[0].metrics.count(metric::UNDELIVERED), 0);
 }
 
 /// Each node starts one exchange per second, in which two messages carry deltas.
@@ -119,4 +167,5 @@ fn a_message_limit_caps_the_deltas_of_an_overloaded_cluster() {
     assert!((0.9..=1.01).contains(&used), "{used}");
     assert!(limited.number(metric::CONVERGENCE) > 3.0 * free.number(metric::CONVERGENCE));
     assert_eq!(free.metrics.count(metric::UNDELIVERED), 0);
+    assert!(!summary(&dir.path().join("out")).warns("settings-without-effect"));
 }

@@ -140,6 +140,8 @@ pub fn is_used(case: &Case, path: &str) -> bool {
         }
         ("cluster", "seeds") => has_joins(case) || subject.membership.uses_seeds,
 
+        // Every write comes with its key, and we can't tell what a library or a program does with it.
+        ("cluster", "keys_per_node") if subject.is_external() => has_state || writes,
         ("cluster", "keys_per_node" | "state_bytes") => has_state || writes && subject.keeps_last_values(),
         ("cluster", "constant_bytes" | "owners") => has_state,
         ("cluster", "value_bytes") => has_values || has_one_size && case.uses_write_bytes(),
