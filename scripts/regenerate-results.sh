@@ -37,7 +37,7 @@ backends 3 the same scenario in virtual time and on real nodes
 real-10000 6 10,000 real nodes with delta sync (needs 10,100 open files)
 real-10000-per-node 4 the same for 10 s, with one write per node per minute (needs 4 GB of memory)
 sim-10000 4 the default comparison with 10,000 simulated nodes
-partition-10000 8 a partition of 10,000 simulated nodes (needs 10 GB of memory)
+partition-10000 8 a partition of 10,000 simulated nodes (needs 12 GB of memory)
 sim-100000 8 100,000 simulated nodes with delta and delta-tree (needs 5 GB of memory)
 hosts-10000 3 10,000 idle nodes on four test hosts vs. the simulation (needs root and sshd)
 hosts-writes 2 the default workload and crashes on four test hosts vs. the simulation (needs root and sshd)

@@ -3,12 +3,14 @@
 from collections.abc import Callable
 from typing import Any
 
-from result_tables import all_sizes, bandwidth, duration, significant, summary_rows, table, versus
+from result_tables import all_sizes, bandwidth, duration, read_valid, significant, summary_rows, table, versus
 
 type Row = dict[str, Any]
 
 # docs/guide/compare.md promises this for clusters of 100 to 10,000 nodes.
 RULE_TOLERANCE = 0.2
+# The fraction of the state that may change per second for `delta`'s rule.
+RULE_MAX_CHANGE = 0.05
 
 
 def predicted_bandwidth(row: Row, interval_s: float) -> float:
@@ -18,10 +20,18 @@ def predicted_bandwidth(row: Row, interval_s: float) -> float:
     return 500 / interval_s + 0.45 * workload["writes_per_second"] * workload["write_bytes"]
 
 
+def is_covered(row: Row) -> bool:
+    workload = row["conditions"]["workload"]
+    state_bytes = row["conditions"]["nodes"] * workload["state_bytes_per_node"]
+    change = workload["writes_per_second"] * workload["write_bytes"] / state_bytes
+    return row["variant"] == "full" or change <= RULE_MAX_CHANGE
+
+
 def rule_of_thumb() -> str:
-    """Checks the rule against the sweeps of sizes and intervals, and shows the range of its errors."""
+    """Checks the rule against the sweeps of sizes, rates and intervals, and shows the range of its errors."""
     seconds = {"500ms": 0.5, "1s": 1.0, "2s": 2.0}
     points = [(row, 1.0) for row in all_sizes()["rows"] if 100 <= row["conditions"]["nodes"] <= 10_000]
+    points += [(row, 1.0) for row in summary_rows("rates")]
     points += [(row, seconds[row["point"]["node.sync_interval"]]) for row in summary_rows("intervals")]
 
     lines = []
@@ -30,7 +40,7 @@ def rule_of_thumb() -> str:
         ratios = [
             predicted_bandwidth(row, interval_s) / row["metrics"]["bandwidth-mean"]
             for row, interval_s in points
-            if row["variant"] == variant
+            if row["variant"] == variant and is_covered(row)
         ]
         if any(abs(ratio - 1) > RULE_TOLERANCE for ratio in ratios):
             raise ValueError(f"the rule of thumb for {variant} is off by more than {RULE_TOLERANCE:.0%}")
@@ -83,6 +93,13 @@ def rival(scenario: str, name: str, metric: str) -> str:
     return shown(row, metric)
 
 
+def rival_range(scenario: str, name: str, metric: str) -> str:
+    """The lowest and the highest seed of a latency that varies too much for one figure."""
+    runs = read_valid(f"memberlist-1000/{scenario}/{name}")["runs"]
+    seconds = [run["metrics"][metric] for run in runs]
+    return f"{duration(min(seconds))} to {duration(max(seconds))}"
+
+
 # The set elements that all nodes sent in the `gset` runs with 15 nodes, from evaluation/icde19.tar.gz in
 # https://github.com/vitorenesduarte/exp (commit 99486ab).
 # crates/apps/rumormill/tests/suite/papers.rs has a copy.
@@ -90,7 +107,7 @@ ENES_ELEMENTS = {
     "mesh4": {"state": 4_735_324, "classic": 4_601_128, "bp": 4_585_703, "rr": 89_944, "bp-rr": 68_919},
     "tree": {"state": 2_187_255, "classic": 2_149_624, "bp": 21_000, "rr": 42_000, "bp-rr": 21_000},
 }
-ELEMENT_BYTES = 4
+ELEMENT_BYTES = 12
 
 
 def enes() -> str:
@@ -108,5 +125,6 @@ TABLES: dict[str, Callable[..., str]] = {
     "enes": enes,
     "memberlist-1000": memberlist_1000,
     "rival": rival,
+    "rival-range": rival_range,
     "rule-of-thumb": rule_of_thumb,
 }
