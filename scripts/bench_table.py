@@ -122,6 +122,7 @@ def comparison(rows, base_commit):
         paragraphs.append(f"```text\n{TRAILER}: {', '.join(names)}: REASON\n```")
     if unchanged:
         paragraphs.append(f"<details><summary>{len(unchanged)} unchanged</summary>")
+        paragraphs.append(f"Timings can differ by {TIMING_NOISE - 1:.0%} between runs of the same code.")
         paragraphs.append(table(map(cells, unchanged)))
         paragraphs.append("</details>")
     return "\n\n".join(paragraphs)

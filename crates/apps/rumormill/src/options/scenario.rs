@@ -62,7 +62,7 @@ pub(crate) struct ScenarioOptions {
     ///
     /// Each one models the data and writes of a real application, and other options override its settings.
     /// See `rumormill keys workload.name`.
-    #[arg(long, value_name = "NAME")]
+    #[arg(long, hide_short_help = true, value_name = "NAME")]
     pub(crate) workload: Option<String>,
     /// Generate JSON or random values, or read your own
     ///
@@ -103,7 +103,7 @@ pub(crate) struct ScenarioOptions {
     /// Total size of the values that each node owns, such as 10kB
     ///
     /// Determines the number of keys per node. Sets `cluster.state_bytes`.
-    #[arg(long, hide_short_help = true, value_name = "SIZE", allow_negative_numbers = true)]
+    #[arg(long, value_name = "SIZE", allow_negative_numbers = true)]
     pub(crate) state_size: Option<String>,
     /// Number or percentage of nodes that write, such as 1 or 10% [default: all]
     ///
