@@ -23,7 +23,7 @@ sizes 3 the sync strategies from 10 to 1,000 nodes, at a fixed rate per cluster 
 rates 2 the sync strategies by write rate and state size
 regions 1 the sync strategies across six AWS regions
 compression 3 full state and digests with and without zstd, from 100 to 10,000 nodes
-zstd-cpu 1 the CPU time of 100 real nodes with and without zstd
+zstd-cpu 2 the CPU time of 100 real nodes with and without zstd
 optimizations 1 what zstd, digests, deltas, the dictionary and patches each save
 strategies 3 version vectors, hash trees and IBLTs by cluster size and by write rate
 node-cost 3 bandwidth, CPU and memory of 20 standalone nodes (needs network namespaces)
@@ -168,8 +168,11 @@ compression() {
     save summary.json scenario.toml
 }
 
+# CPU time is noisy on a shared machine.
 zstd_cpu() {
-    run compare --sync full,digest,delta --set node.compression=zstd,none ${quick:+--nodes 10} \
+    local runs=12
+    [[ -z $quick ]] || runs=1
+    run compare --sync full,digest,delta --set node.compression=zstd,none --runs "$runs" ${quick:+--nodes 10} \
         --set phases.crash_round=false
     save summary.json scenario.toml
 }

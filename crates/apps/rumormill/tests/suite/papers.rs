@@ -5,6 +5,7 @@ use std::{fs, path::Path, process::Command};
 use rumormill_results::{Row, Status, Summary, metric};
 
 use crate::{
+    common::Warnings,
     measured::Measured,
     support::{REPOSITORY, normalized_stdout, raw_command, summary},
 };
