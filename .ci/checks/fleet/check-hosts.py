@@ -883,8 +883,9 @@ def memory_pressure(args):
 
 def evict(pid, file, seconds):
     """Evicts the pages of a file that a process has mapped, again and again."""
-    process_madvise, page_out = 440, 21
-    process = os.pidfd_open(pid)
+    # Portable builds of Python lack os.pidfd_open.
+    pidfd_open, process_madvise, page_out = 434, 440, 21
+    process = ctypes.CDLL(None).syscall(pidfd_open, pid, 0)
     maps = pathlib.Path(f"/proc/{pid}/maps").read_text(encoding="utf-8").splitlines()
     ranges = [[int(end, 16) for end in line.split()[0].split("-")] for line in maps if line.endswith(file)]
 
