@@ -207,7 +207,7 @@ images() {
     install -D -m 755 "$1" "rumormill$path"
     # The libraries of this machine stand for those of the base image. A static program has none.
     { ldd "$1" || true; } | sed -n 's|^[^/]*\(/[^ ]*\) (0x.*|\1|p' | xargs --no-run-if-empty cp --dereference --parents --target-directory rumormill
-    # The loader needs its cache for those outside its default directories.
+    # The loader needs its cache to find libraries outside its default directories.
     install -D -m 644 /etc/ld.so.cache rumormill/etc/ld.so.cache
     image rumormill "$(sed -n 's/^USER //p' "$CONTAINERFILE")" "$(sed -n 's/^ENTRYPOINT //p' "$CONTAINERFILE")"
     install -D -m 755 "$(find debian -name busybox -type f -path '*bin/*')" pause/bin/sleep
