@@ -11,7 +11,7 @@ pub(super) fn render(table: &Table) -> Html {
     let is_plotted: Vec<_> =
         (0..table.columns.len()).map(|column| first_interval(column).is_some()).collect();
     html! {
-        div.scroll { table {
+        div.scroll { table style={ "--columns:" (table.columns.len()) } {
             thead { tr {
                 th { (table.title) }
                 @for (index, column) in table.columns.iter().enumerate() {
