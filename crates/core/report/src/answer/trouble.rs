@@ -63,7 +63,7 @@ pub(super) fn find<'a>(summary: &'a Summary, finding: &Finding<'_>) -> Vec<Troub
 
 /// Whether a row is invalid, and doesn't even show that a modeled link or CPU is too slow for its writes.
 pub(super) fn is_inconclusive(row: &Row) -> bool {
-    let is_full = row.warnings.iter().any(|own| [code::LINK_FULL, code::CPU_FULL].contains(&own.as_str()));
+    let is_full = row.has_warning(code::LINK_FULL) || row.has_warning(code::CPU_FULL);
     row.status == Status::Invalid && !(is_full && row.is_overloaded())
 }
 

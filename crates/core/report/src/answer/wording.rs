@@ -37,6 +37,10 @@ impl Answer<'_> {
         sentences.extend(self.missing_snapshot());
         sentences.extend(self.idle_end());
         sentences.extend(self.hidden_hub());
+        // A ratio leaves out the rows whose traffic is distorted.
+        if self.is_about_bandwidth() && !matches!(self.finding, Finding::Ratio(_)) {
+            sentences.extend(problems::distorted_traffic(summary));
+        }
         sentences.extend(thresholds::outcome(summary, &self.finding));
         sentences.extend(self.troubles.iter().map(|trouble| problems::trouble(summary, trouble)));
         if summary.kind == SummaryKind::Runs && summary.is_conclusive() {
@@ -91,9 +95,12 @@ impl Answer<'_> {
             |cluster: &&Conditions| cluster.idle_seconds() > NOTABLE_IDLE_FRACTION * cluster.measured_seconds;
         let clusters = self.summary.conditions().into_iter();
         let longest = clusters.filter(is_notable).map(Conditions::idle_seconds).reduce(f64::max)?;
-        let is_about_bandwidth = self.named_metrics().iter().any(|metric| metric.unit == Unit::Rate);
-        is_about_bandwidth
+        self.is_about_bandwidth()
             .then(|| format!("That includes {} without writes after the trace's end", time(longest)))
+    }
+
+    fn is_about_bandwidth(&self) -> bool {
+        self.named_metrics().iter().any(|metric| metric.unit == Unit::Rate)
     }
 
     fn describe(&self) -> String {

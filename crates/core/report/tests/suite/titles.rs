@@ -1,7 +1,7 @@
 //! A title gives the answer, but never claims more than was measured.
 
 use rumormill_report::{Detail, Layout, html};
-use rumormill_results::{Problem, Report, Run, Severity, Statistic, Value, metric};
+use rumormill_results::{Problem, Report, Run, Severity, Statistic, Value, code, metric};
 
 use crate::support::{Synthetic, evaluate, render, report, run, saturated};
 
@@ -110,6 +110,30 @@ fn a_row_that_lost_data_is_not_ranked() {
         title(&report(&runs)),
         "At 100 nodes, yours sends an average of 500 B/s per node. mine failed to deliver 3 writes in 3 runs"
     );
+}
+
+#[test]
+fn a_distorted_bandwidth_is_never_quoted_without_its_cause() {
+    let warned = |code| writing("full", 900.0).problem(Problem::new(Severity::Warning, code, "It did."));
+    let repeating = writing("full", 900.0).with(|run| run.details.repeated_values_error = 0.9);
+    for (full, caveat) in [
+        (warned(code::SYNC_BEHIND), "skipped sync rounds, so the bandwidth is understated"),
+        (repeating, "sent repeated values, so the bandwidth is understated"),
+        (
+            warned(code::WARM_UP_DELIVERIES),
+            "had writes left from the warm-up, so the bandwidth is overstated",
+        ),
+    ] {
+        let runs = [full, writing("delta", 100.0)];
+        assert_eq!(
+            title(&report(&runs[..1])),
+            format!("At 100 nodes, full sends an average of 900 B/s per node. The cluster {caveat}")
+        );
+        assert_eq!(
+            title(&report(&runs)),
+            format!("At 100 nodes, bandwidth is 900 B/s for full and 100 B/s for delta. full {caveat}")
+        );
+    }
 }
 
 #[test]

@@ -52,7 +52,8 @@ impl Row {
             .any(|code| self.has_warning(code))
     }
 
-    pub(super) fn has_warning(&self, code: &str) -> bool {
+    /// Whether it has the warning with this [`code`].
+    pub fn has_warning(&self, code: &str) -> bool {
         self.warnings.iter().any(|own| own == code)
     }
 }

@@ -1,21 +1,24 @@
-//! Sentences about unhealthy and invalid rows.
+//! Sentences about unhealthy, distorted and invalid rows.
 
 use itertools::Itertools;
 use rumormill_results::{
-    Row, Summary, metric,
+    Row, Summary, code, metric,
     text::list,
     units::{pluralize, write_rate},
 };
 
 use super::phrases::{MAX_NAMED_ROWS, nodes, subject};
-use crate::answer::trouble::{self, Trouble, UNFINISHED_JOINS};
+use crate::answer::{
+    trouble::{self, Trouble, UNFINISHED_JOINS},
+    valid_rows,
+};
 
 pub(super) fn trouble(summary: &Summary, &Trouble { metric, ref rows }: &Trouble<'_>) -> String {
     // A full link also delivers fewer writes because more are overwritten, which alone isn't falling behind.
     let is_behind =
         rows.iter().all(|row| row.metrics.count(metric::BACKLOG_GROWS) > 0 || !row.status.is_valid());
     let is_whole = summary.rows.len() == 1;
-    let who = if is_whole { "The cluster".to_owned() } else { names(summary, rows) };
+    let who = who(summary, rows);
     let total: f64 = rows.iter().map(|row| row.metrics.or_zero(metric)).sum();
     let writes = pluralize(total as u64, "write", "writes");
     let scope = match rows[..] {
@@ -65,6 +68,27 @@ fn breaking_point(summary: &Summary, overloaded: &[&Row]) -> Option<String> {
         .then(|| format!("{who} keeps up at {good}, but not at {bad}"))
 }
 
+/// Names the healthy rows whose bandwidth isn't what their workload costs. After late deliveries, the figure itself
+/// says that it's a lower bound.
+pub(super) fn distorted_traffic(summary: &Summary) -> impl Iterator<Item = String> {
+    let sentence = |has_cause: fn(&Row) -> bool, cause: &str, effect: &str| {
+        let mut rows = valid_rows(summary);
+        rows.retain(|row| row.is_healthy() && has_cause(row));
+        (!rows.is_empty()).then(|| format!("{} {cause}, so the bandwidth is {effect}", who(summary, &rows)))
+    };
+    [
+        sentence(|row| row.has_warning(code::SYNC_BEHIND), "skipped sync rounds", "understated"),
+        sentence(|row| row.repeats_values, "sent repeated values", "understated"),
+        sentence(
+            |row| row.has_warning(code::WARM_UP_DELIVERIES),
+            "had writes left from the warm-up",
+            "overstated",
+        ),
+    ]
+    .into_iter()
+    .flatten()
+}
+
 /// Names the rows that the answer of a sweep leaves out, unless a trouble does.
 pub(super) fn invalid_rows(summary: &Summary) -> Option<String> {
     let rows: Vec<_> = summary.rows.iter().filter(|row| trouble::is_inconclusive(row)).collect();
@@ -73,6 +97,10 @@ pub(super) fn invalid_rows(summary: &Summary) -> Option<String> {
         summary.warnings.iter().filter(|warning| warning.rows.iter().any(|row| names.contains(row)));
     let codes = warnings.filter(|warning| warning.invalidates).map(|warning| &warning.code).join(", ");
     (!rows.is_empty()).then(|| format!("The result is invalid ({codes}) for {}", self::names(summary, &rows)))
+}
+
+fn who(summary: &Summary, rows: &[&Row]) -> String {
+    if summary.rows.len() == 1 { "The cluster".to_owned() } else { names(summary, rows) }
 }
 
 fn names(summary: &Summary, rows: &[&Row]) -> String {
