@@ -43,7 +43,7 @@ impl Recording {
     }
 
     /// Gives each second of the measured phase to the interval that contains its middle, which thereby belongs to
-    /// that phase. With several hosts, the intervals aren't aligned with it.
+    /// that phase. With several hosts, the intervals aren't aligned with it, so the first can be mostly warm-up.
     fn add_peaks(&self, series: &mut [SeriesInterval]) {
         let highest = Peak::highest(self.peaks.iter().copied()).map_or(0.0, |peak| peak.bytes_per_second);
         let mut peaks = self.peaks.as_slice();
@@ -59,8 +59,12 @@ impl Recording {
                 Phase::Measure.name().clone_into(&mut interval.phase);
                 interval.peak = Peak::highest(own.iter().copied());
             } else if interval.phase == Phase::Measure.name() {
-                // Such an interval is mostly warm-up, which mustn't outdo the metric.
-                interval.peak = interval.peak.filter(|peak| peak.bytes_per_second <= highest);
+                if interval.time_seconds < interval.seconds / 2.0 {
+                    Phase::WarmUp.name().clone_into(&mut interval.phase);
+                } else {
+                    // In a long phase, several seconds share a peak. The sample in between mustn't outdo the metric.
+                    interval.peak = interval.peak.filter(|peak| peak.bytes_per_second <= highest);
+                }
             }
         }
     }
@@ -146,6 +150,35 @@ impl StatusChanges {
             self.changes.push(change);
         } else {
             self.omitted += 1;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Agents take samples at whole seconds of the run, wherever the phase begins.
+    #[test]
+    fn each_measured_second_has_one_interval_at_any_offset() {
+        for tenths in 0..10 {
+            let peak = |second| Peak { node: 0, bytes_per_second: 1.0, at_seconds: f64::from(second) };
+            let mut recording = Recording { peaks: (1..=6).map(peak).collect(), ..Recording::default() };
+            let series = (-2..9).map(|second| {
+                let time_seconds = f64::from(second) + f64::from(tenths) / 10.0;
+                let phase = match time_seconds {
+                    ..=0.0 => Phase::WarmUp,
+                    ..=6.0 => Phase::Measure,
+                    _ => Phase::CoolDown,
+                };
+                let phase = phase.name().to_owned();
+                SeriesInterval { seconds: 1.0, time_seconds, phase, ..SeriesInterval::default() }
+            });
+            recording.set_series(series.collect());
+
+            let measured = recording.series.iter().filter(|interval| interval.phase == Phase::Measure.name());
+            let peaks: Vec<_> = measured.map(|interval| interval.peak).collect();
+            assert_eq!(peaks, Vec::from_iter((1..=6).map(|second| Some(peak(second)))), "{tenths}");
         }
     }
 }
