@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Checks that no item or signature of a released Rust API has disappeared. Needs cargo-public-api.
 
-The released items are in crates/apps/rumormill/tests/released/*/api.txt, and the current ones are saved in
-target/api/api.txt.
+The released items are in crates/apps/rumormill/tests/released/*/api.txt. For the next release, the current ones
+that the user docs and their examples use are saved in target/api/api.txt.
 """
 
 import os
@@ -26,6 +26,24 @@ REEXPORTS = {
     "rumormill-sim": ["simulate"],
 }
 
+# An item is pinned if these files mention both its type and its own name.
+USER_DOCS = [
+    "docs/design/extending.md",
+    "examples/own-protocol/src/main.rs",
+    "crates/apps/rumormill/examples/simulate.rs",
+    "crates/apps/standalone/examples/follow.rs",
+]
+# What those files need without naming it: the types in signatures and the adapters for ranges and units.
+IMPLIED_NAMES = """
+    Run Metric Metrics Error Contact Entry Detector Probes DecodeError MessageSizes encode decode StoredState
+    Random RngExt ByteSize BytesIn DurationIn Fraction FractionFrom Integer IntegerIn Number NumberIn
+    OptionalInterval
+"""
+# The guides refer to these as a whole.
+DOCUMENTED = re.compile(
+    r"\b(rumormill_standalone::|rumormill_node::|rumormill_results::metric::[A-Z_0-9]+: Metric$)"
+)
+
 # Unstable marker traits depend on the compiler, and nobody relies on a trait's absence.
 IRRELEVANT = re.compile(r"^impl(<.*>)? (!|core::marker::(Freeze|StructuralPartialEq|UnsafeUnpin) )")
 # These types are `#[doc(hidden)]`, but show up in the implementations of public traits.
@@ -36,7 +54,7 @@ MODULES = re.compile(r"(?<![\w:])([a-z_][a-z0-9_]*::)+")
 
 def main() -> int:
     current = current_api()
-    (TARGET / "api.txt").write_text("".join(f"{item}\n" for item in sorted(current)))
+    (TARGET / "api.txt").write_text("".join(f"{item}\n" for item in documented(current)))
 
     files = sorted(RELEASES.glob("*/api.txt"))
     if not files:
@@ -71,6 +89,28 @@ def current_api() -> set[str]:
             if is_public and not IRRELEVANT.match(line) and not HIDDEN.search(line):
                 items.add(normalize(line))
     return items
+
+
+def documented(items: set[str]) -> list[str]:
+    """The items that users rely on, in order."""
+    text = IMPLIED_NAMES + " ".join((ROOT / file).read_text() for file in USER_DOCS)
+    words = set(re.findall(r"\w+", text))
+    # A `match` needs all variants of an enum.
+    enums = set(re.findall(r"\bpub enum [\w:]*::(\w+)", "\n".join(items)))
+
+    pinned = []
+    for item in items:
+        if item.startswith("impl"):
+            names = re.findall(r"\w+", item.rpartition(" for ")[2].removeprefix("impl"))[:1]
+        elif path := OWN_PATH.search(item):
+            names = path[0].split("::")[1:]
+        else:
+            continue
+        if len(names) > 1 and names[-2] in enums and names[-1][0].isupper():
+            names.pop()
+        if DOCUMENTED.search(item) or words.issuperset(names):
+            pinned.append(item)
+    return sorted(pinned)
 
 
 def is_reexported(crate: str, line: str) -> bool:

@@ -36,7 +36,7 @@ impl Frozen {
                 all.push(Self { path, summary_file, summary });
             }
         }
-        assert!(all.len() >= 6);
+        assert!(all.len() >= 11);
         all
     }
 

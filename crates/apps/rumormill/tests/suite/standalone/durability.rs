@@ -128,6 +128,22 @@ fn a_released_directory_adopts_its_keys_and_then_keeps_them() {
 }
 
 #[test]
+fn a_released_file_of_keys_opens() {
+    let dir = tempdir().expect("a directory");
+    let released = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released/22eeb476/node");
+    fs::create_dir(dir.path().join("n2")).expect("writable");
+    for (name, copy) in
+        [("cluster.key", "key"), ("node-2.generation", "n2/node-2.generation"), ("node-2.keys", KEYS_FILE)]
+    {
+        fs::copy(released.join(name), dir.path().join(copy)).expect("a copy");
+    }
+
+    let node = Process::start(dir.path(), 2, "").ready();
+    node.wait_for_line("started id=2 generation=2");
+    assert_eq!(node.contents(), CHANGED);
+}
+
+#[test]
 fn a_stale_file_never_replaces_newer_writes() {
     for misses_generation in [false, true] {
         let dir = tempdir().expect("a directory");
