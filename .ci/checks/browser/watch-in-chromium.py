@@ -86,7 +86,7 @@ def check_live_run(browser: Browser, url: str, screenshots: pathlib.Path | None)
 
     browser.click(TIMELINE)
     wait_for_text(
-        browser, "#tooltip:not([hidden])", "offered.*p99.*bandwidth.*busiest.*suspected.*CPU.*memory"
+        browser, "#tooltip:not([hidden])", "offered.*p99.*bandwidth.*peak.*suspected.*CPU.*memory"
     )
     if screenshots:
         browser.screenshot(screenshots / "watch.png", 1280)

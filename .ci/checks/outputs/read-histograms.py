@@ -46,7 +46,7 @@ def read_log(path: pathlib.Path) -> dict[str, HdrHistogram]:
 
 def summary_of(run: dict, name: str) -> dict:
     """A distribution's statistics in the unit of its histogram, which is bytes or microseconds."""
-    scale = 1 if name == "bandwidth" else 1e6
+    scale = 1 if name in ("bandwidth", "catch-up-bytes") else 1e6
     metrics = run["metrics"]
     summary = {key: round(metrics[f"{name}-{key}"] * scale) for key in [*PERCENTILES, "mean"]}
     return summary | {"count": run["samples"][name]["observed"]}

@@ -11,7 +11,7 @@ impl Comparison {
         let rows = self.diff.rows.iter().filter(|row| row.metric == metric::BANDWIDTH_NODE_MAX);
         let hubs = rows.filter_map(|row| {
             let sides = self.summary_rows(summary, &row.point, &row.variant);
-            sides.iter().any(|side| summary.has_hub(side)).then_some((row, sides))
+            sides.iter().any(|side| summary.hub(side).is_some()).then_some((row, sides))
         });
         let largest =
             hubs.max_by(|(left, _), (right, _)| left.old.max(left.new).total_cmp(&right.old.max(right.new)));

@@ -9,7 +9,7 @@ use rumormill_report::{
     layout::{Block, Cell, Fact, Interval, Tone, with_warning_markers},
 };
 use rumormill_results::{
-    Report, Row, Summary, Undecided,
+    Report, Row, Statistic, Summary, Undecided,
     metric::{self, AcrossSeeds},
     units::{self, NO_VALUE},
 };
@@ -125,7 +125,7 @@ impl Comparison {
 
     /// The table has means across runs, which need another name if a summary combines the runs differently.
     fn label(&self, row: &ComparedMetric) -> String {
-        let is_mean = row.metric.tail_quantile().is_none()
+        let is_mean = row.metric.statistic.and_then(Statistic::quantile).is_none()
             && !matches!(row.metric.across_seeds, AcrossSeeds::Sum | AcrossSeeds::Max);
         row.metric.name() + if is_mean || self.diff.repetitions == [1, 1] { "" } else { "/run" }
     }

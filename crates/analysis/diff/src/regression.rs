@@ -80,7 +80,7 @@ fn listed_metrics(evaluated: &[Metric], criteria: &Criteria, runs: &[&Run]) -> V
     let compared = Metric::all().filter(|metric| metric.is_compared()).chain(main_message_types(runs));
     let mut others: Vec<_> = criteria.thresholds.iter().map(Threshold::metric).chain(compared).collect();
 
-    // Tails come from merged histograms rather than from a mean.
+    // Tails come from the pooled samples rather than from a mean.
     others.retain(|metric| metric.tail_quantile().is_none());
     evaluated.iter().copied().chain(others).unique().collect_vec()
 }

@@ -9,8 +9,8 @@ use crate::{ComparedPoint, SavedRun, Sides, method};
 /// Adds the histograms and the time series in a directory to its run.
 pub type ReadRecording<'a> = &'a dyn Fn(&mut Run, &Path);
 
-/// Summarizes both sides without evaluating them. Each run's histograms are merged before the next are read.
-/// The old side loses its `redefined` metrics.
+/// Summarizes both sides without evaluating them. Each run's histograms are pooled before the next are read. Rows keep
+/// the figures that they saved, except that the old side loses its `redefined` metrics.
 pub(crate) fn collect(
     sides: &Sides<Vec<ComparedPoint>>,
     redefined: &[Metric],
@@ -18,11 +18,14 @@ pub(crate) fn collect(
 ) -> Report {
     let mut plan = Vec::new();
     let mut runs = Vec::new();
+    let mut saved_rows = Vec::new();
     for (side, points) in [("old", &sides.old), ("new", &sides.new)] {
         for point in points {
             for variant in point.variant_names() {
                 let name = side_name(side, point, variant);
-                for saved in point.saved.iter().filter(|saved| saved.run.labels.variant == variant) {
+                let own = point.saved.iter().filter(|saved| saved.run.labels.variant == variant);
+                saved_rows.extend(own.clone().next().map(|first| (side, point, variant, &first.row_metrics)));
+                for saved in own {
                     plan.push((point.point.clone(), name.clone(), saved.run.seed));
                     runs.push((side, name.clone(), saved));
                 }
@@ -31,7 +34,7 @@ pub(crate) fn collect(
     }
 
     let mut builder = SummaryBuilder::new("diff", Invocation::default(), plan);
-    for (index, (side, name, SavedRun { run, directory })) in runs.into_iter().enumerate() {
+    for (index, (side, name, SavedRun { run, directory, .. })) in runs.into_iter().enumerate() {
         let mut run = run.clone();
         run.labels.variant = name;
         if let Some(directory) = directory {
@@ -45,6 +48,11 @@ pub(crate) fn collect(
 
     let mut report = builder.report();
     report.summary.kind = SummaryKind::Diff;
+    for (side, point, variant, saved) in saved_rows {
+        let Some(index) = find_row(&report.summary, side, point, variant) else { continue };
+        let kept = saved.iter().filter(|(metric, _)| side == "new" || !redefined.contains(metric));
+        report.summary.rows[index].metrics = kept.collect();
+    }
     report
 }
 

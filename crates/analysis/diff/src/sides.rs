@@ -1,9 +1,9 @@
 //! The two sides of a comparison, and their runs.
 
-use std::path::PathBuf;
+use std::{path::PathBuf, sync::Arc};
 
 use itertools::Itertools;
-use rumormill_results::{Origin, Parameter, Point, Run};
+use rumormill_results::{Metrics, Origin, Parameter, Point, Run};
 use rumormill_scenario::Matrix;
 
 /// A run without its histograms and time series, which take a hundred times its memory.
@@ -13,6 +13,8 @@ pub struct SavedRun {
     pub run: Run,
     /// Where the rest is saved, if anywhere.
     pub directory: Option<PathBuf>,
+    /// The metrics of its whole row, as the summary saved them.
+    pub row_metrics: Arc<Metrics>,
 }
 
 impl SavedRun {
@@ -29,8 +31,9 @@ impl SavedRun {
 }
 
 impl From<Run> for SavedRun {
+    /// A run that makes up a row on its own.
     fn from(run: Run) -> Self {
-        Self { run, directory: None }
+        Self { row_metrics: Arc::new(run.metrics.clone()), run, directory: None }
     }
 }
 

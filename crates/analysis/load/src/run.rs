@@ -6,7 +6,7 @@ use rumormill_results::{
     Invocation, LoadStep, Report, Run, Statistic, StepPurpose, Summary, SummaryBuilder, Unit, metric,
     units::{pluralize, write_rate, writes_per_second},
 };
-use rumormill_sweep::{Destination, Draft, Outcome, SweepProgress};
+use rumormill_sweep::{Destination, Draft, KeyColumns, Outcome, SweepProgress};
 
 use crate::{
     LoadTest,
@@ -14,6 +14,10 @@ use crate::{
     state::allow_for_latency,
     variant_test::{Trial, VariantTest},
 };
+
+/// The keys that a step adds to the point of its test.
+const STEP_KEY: &str = "step";
+const RATE_KEY: &str = "workload.writes_per_second";
 
 /// Runs the test of each variant, one step at a time. `scenario_toml` reproduces them.
 ///
@@ -28,12 +32,17 @@ pub fn measure_and_save(
     progress: &mut dyn SweepProgress,
 ) -> Result<Outcome, Error> {
     let name = &test.variants[0].case.name;
-    let variants = test.variants.iter().map(|variant| VariantTest::new(test, variant, registry));
+    let tests: Vec<_> =
+        test.variants.iter().map(|variant| VariantTest::new(test, variant, registry)).collect();
+    let mut keys = KeyColumns::new(tests.iter().map(|test| test.point));
+    keys.add(STEP_KEY, false);
+    keys.add(RATE_KEY, true);
+
     let mut session = Session {
-        tests: variants.collect(),
+        tests,
         steps: Vec::new(),
         builder: SummaryBuilder::new(name, invocation, []),
-        draft: destination.begin(scenario_toml, &[])?,
+        draft: destination.begin(scenario_toml, &[], keys)?,
         destination,
         registry,
         progress,
@@ -190,7 +199,7 @@ impl Session<'_> {
     /// Plans the row and the directory of a step, and returns its index.
     fn add_row(&mut self, test: usize, variant: &Variant, rate: f64) -> Result<usize, Error> {
         let row = self.steps.len();
-        let own = [("step", (row + 1).to_string()), ("workload.writes_per_second", rate.to_string())];
+        let own = [(STEP_KEY, (row + 1).to_string()), (RATE_KEY, rate.to_string())];
         let point = self.tests[test].point.pairs().chain(own).collect();
         self.builder.plan([(point, variant.name.clone(), variant.case.run.seed)]);
         self.steps.push(LoadStep { test, rate, purpose: StepPurpose::Discarded, ..LoadStep::default() });

@@ -44,7 +44,8 @@ Use `rumormill COMMAND -h` for a command's main options, or `--help` for all of 
 
 const DETAILS: &str = "\
 Exit codes:
-  0    Success: the result is valid and all checks passed
+  0    The result is valid, and no threshold failed. Without thresholds, a cluster that lost
+       data or had false positives exits with 0 too, and the status says \"with problems\"
   1    A threshold failed, `diff` found a regression, `load` found no passing rate, or `hunt`
        found a bug
   2    Invalid input, or the run doesn't fit on this machine

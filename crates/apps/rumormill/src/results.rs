@@ -3,12 +3,13 @@
 use std::{
     collections::BTreeMap,
     path::{Path, PathBuf},
+    sync::Arc,
 };
 
 use rumormill_diff::SavedRun;
 use rumormill_protocol::Error;
 use rumormill_report::read_histograms;
-use rumormill_results::{Metric, Point, Report, Run, RunEntry, Summary, SummaryKind};
+use rumormill_results::{Metric, Metrics, Point, Report, Row, Run, RunEntry, Summary, SummaryKind};
 use rumormill_sweep::files::{
     charts::load_row_charts,
     confined, read_text_inside,
@@ -148,7 +149,10 @@ pub(crate) fn read_runs(path: &Path) -> Result<SavedRuns, Error> {
         Content::Summary(summary) => *summary,
         Content::Run(mut run) => {
             run.labels.point = Point::default();
-            return Ok(SavedRuns { runs: vec![SavedRun { run: *run, directory }], is_complete: true });
+            return Ok(SavedRuns {
+                runs: vec![SavedRun { directory, ..SavedRun::from(*run) }],
+                is_complete: true,
+            });
         }
     };
 
@@ -171,13 +175,15 @@ pub(crate) fn read_runs(path: &Path) -> Result<SavedRuns, Error> {
         return Ok(restored);
     }
 
-    let is_complete = summary.runs.iter().all(|run| run.verdict.is_some() && has_file(run));
+    let rows = rows_by_name(&summary);
     let mut runs = Vec::new();
-    for entry in summary.runs {
-        let Some(directory) = directory_of(&entry) else { continue };
-        let mut saved = SavedRun { run: read_run(&directory.join(RESULT))?, directory: Some(directory) };
+    for entry in &summary.runs {
+        let Some(directory) = directory_of(entry) else { continue };
+        let Some((_, metrics)) = rows.get(&entry.point.row_name(&entry.variant)) else { continue };
+        let run = read_run(&directory.join(RESULT))?;
+        let mut saved = SavedRun { run, directory: Some(directory), row_metrics: Arc::clone(metrics) };
         // A resumed sweep may have more parameters than when the run was saved.
-        saved.run.labels.point = entry.point;
+        saved.run.labels.point = entry.point.clone();
         if entry.repetition > 1 {
             saved.keep_only_as_repetition();
         }
@@ -188,14 +194,22 @@ pub(crate) fn read_runs(path: &Path) -> Result<SavedRuns, Error> {
         return Err(Error::input(format!("`{}` contains no finished runs", path.display()))
             .hint("rerun the original command with `--resume`"));
     }
+    let is_complete =
+        runs.len() == summary.runs.len() && summary.runs.iter().all(|run| run.verdict.is_some());
     Ok(SavedRuns { runs, is_complete })
+}
+
+/// Each row, with a copy of its metrics for its runs to share.
+fn rows_by_name(summary: &Summary) -> BTreeMap<String, (&Row, Arc<Metrics>)> {
+    summary.rows.iter().map(|row| (row.name(), (row, Arc::new(row.metrics.clone())))).collect()
 }
 
 /// The runs of a summary that was saved without them, or `None` if none has finished.
 fn restore_runs(summary: &Summary) -> Option<SavedRuns> {
-    let rows: BTreeMap<_, _> = summary.rows.iter().map(|row| (row.name(), row)).collect();
+    let rows = rows_by_name(summary);
     let restore = |entry: &RunEntry| {
-        rows.get(&entry.point.row_name(&entry.variant))?.restore_run(entry).map(SavedRun::from)
+        let (row, metrics) = rows.get(&entry.point.row_name(&entry.variant))?;
+        Some(SavedRun { run: row.restore_run(entry)?, directory: None, row_metrics: Arc::clone(metrics) })
     };
 
     let runs: Vec<_> = summary.runs.iter().filter_map(restore).collect();

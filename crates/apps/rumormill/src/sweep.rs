@@ -111,7 +111,7 @@ pub(crate) fn print(
         if let Some(hint) = directory.as_ref().and_then(|directory| resume_hint(&report.summary, directory)) {
             monitor.notify(&format!("hint: {hint}"));
         }
-        monitor.notify(&format!("{}  {location}", layout.status));
+        monitor.notify(&format!("{}  {location}", layout.status_text()));
     } else {
         let hints = directory.as_ref().map(|directory| hints(&report.summary, directory, destination.path()));
         output::print_summary(&layout, hints.unwrap_or_default(), location)?;

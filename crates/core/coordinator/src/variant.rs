@@ -139,8 +139,17 @@ impl Variant {
     /// # Errors
     /// If its cluster cannot start or continue.
     pub fn measure(&self, progress: &mut dyn Progress) -> Result<Run, Error> {
+        // The steps of a load test share their live state, so it may have the result of the previous one.
+        let live = progress.live_run();
+        if let Some(live) = live.upgrade() {
+            live.lock().measured = None;
+        }
+
         let mut run = self.backend.run(self, progress)?;
         run.mark_invalid_metrics();
+        if let Some(live) = live.upgrade() {
+            live.lock().measured = Some(run.metrics.clone());
+        }
         Ok(run)
     }
 

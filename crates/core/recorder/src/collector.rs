@@ -10,6 +10,7 @@ pub(crate) mod consistency;
 mod convergence;
 pub(crate) mod detection;
 mod election;
+mod even_sample;
 mod fault;
 mod membership;
 mod preloaded_keys;
@@ -19,7 +20,6 @@ mod status_changes;
 mod throughput;
 mod utilization;
 mod workload;
-mod write_sample;
 mod zone_times;
 
 use rumormill_net::{Inspection, StateReport};

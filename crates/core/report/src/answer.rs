@@ -11,19 +11,21 @@
 mod comparison;
 mod event;
 mod figure;
+mod shown_run;
 mod trouble;
 mod view;
 mod wording;
 
 use itertools::Itertools;
 use rumormill_results::{
-    Check, Metric, MetricGroup, Parameter, Row, Status, Summary, SummaryKind, Threshold, ThresholdResult,
-    metric,
+    Check, Hub, Metric, MetricGroup, Parameter, Row, Status, Summary, SummaryKind, Threshold,
+    ThresholdResult, metric,
 };
 
 pub use self::{
     comparison::{Claim, Ratio},
     figure::{Change, Figure},
+    shown_run::ShownRun,
     wording::description,
 };
 pub(crate) use self::{figure::is_clear_winner, view::View};
@@ -38,7 +40,7 @@ pub struct Answer<'a> {
     /// The worst come first.
     troubles: Vec<Trouble<'a>>,
     /// The largest hub of the rows that the finding is about.
-    hub: Option<Figure<'a>>,
+    hub: Option<Hub<'a>>,
 }
 
 /// The main statement of an answer.
@@ -51,16 +53,16 @@ pub enum Finding<'a> {
     Conclusion(&'a str),
     /// The rates that a load test sustained.
     SustainedRates,
-    /// The settings that pass for the least bandwidth.
+    /// The settings that pass at the lowest cost.
     BestSetting {
-        /// The bandwidth of the cheapest row that passes.
+        /// The cost of the cheapest row that passes.
         best: Figure<'a>,
         /// From that row to the next cheapest that passes.
         next: Option<Change<'a>>,
     },
     /// No healthy row of a search for settings passes.
     NoSetting,
-    /// The first failed check of a valid row.
+    /// The first threshold that a valid row fails, with the worst such row.
     FailedThreshold(&'a ThresholdResult, &'a Check),
     /// No row is healthy, so the troubles are the answer.
     Unhealthy,
@@ -119,6 +121,11 @@ impl<'a> Answer<'a> {
         Self::with_finding(summary, finding)
     }
 
+    /// The answer for a page that has no title, so that its notices leave nothing out.
+    pub(crate) const fn untitled(summary: &'a Summary) -> Self {
+        Self { summary, finding: Finding::Description, troubles: Vec::new(), hub: None }
+    }
+
     fn with_finding(summary: &'a Summary, finding: Option<Finding<'a>>) -> Self {
         let finding = finding.unwrap_or(Finding::Description);
         let rows = if let Finding::BestSetting { best, .. } = &finding {
@@ -126,9 +133,8 @@ impl<'a> Answer<'a> {
         } else {
             valid_rows(summary)
         };
-        let hub = Figure::ascending(rows, metric::BANDWIDTH_NODE_MAX)
-            .into_iter()
-            .rfind(|own| summary.has_hub(own.row));
+        let busiest = Figure::ascending(rows, metric::BANDWIDTH_NODE_MAX);
+        let hub = busiest.iter().rev().find_map(|figure| summary.hub(figure.row));
         Self { summary, troubles: trouble::find(summary, &finding), finding, hub }
     }
 
@@ -174,7 +180,7 @@ fn best_setting<'a>(summary: &'a Summary, healthy: &[&'a Row]) -> Option<Finding
         return summary.rows.iter().any(|row| row.status == Status::Fail).then_some(Finding::NoSetting);
     };
 
-    let best = Figure::of(row, metric::BANDWIDTH)?;
+    let best = Figure::of(row, summary.ratio_metric.metric())?;
     let others = Figure::ascending(others, best.metric);
     let next =
         others.first().and_then(|next| Change::between(summary, [row, next.row], best.metric, others.len()));
@@ -186,7 +192,7 @@ fn failed_threshold(summary: &Summary, is_wanted: fn(&ThresholdResult) -> bool) 
     let invalid = summary.rows.iter().filter(|row| !summary.status.is_valid() && !row.status.is_valid());
     let invalid: Vec<_> = invalid.map(Row::name).collect();
     summary.thresholds.iter().filter(|result| is_wanted(result)).find_map(|result| {
-        let check = result.checks.iter().find(|check| !check.passed && !invalid.contains(&check.row))?;
+        let check = result.worst_failure(|check| !invalid.contains(&check.row))?;
         Some(Finding::FailedThreshold(result, check))
     })
 }

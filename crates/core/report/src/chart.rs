@@ -16,8 +16,8 @@ mod timeline;
 pub(crate) mod trade_off;
 
 use itertools::Itertools;
-pub use plot::Plot;
-use rumormill_results::{Metric, Parameter, Unit};
+pub use plot::{DistributionChart, Plot};
+use rumormill_results::{Metric, Parameter, Summary, Unit, metric::AcrossSeeds};
 use svg::Svg;
 pub use timeline::{Timeline, Track};
 
@@ -66,9 +66,17 @@ pub struct Chart {
     pub(crate) title: String,
     pub(crate) subtitle: String,
     pub(crate) captions: Vec<String>,
-    /// Pairs of a color and its label.
-    pub(crate) legend: Vec<(usize, String)>,
+    pub(crate) legend: Vec<LegendEntry>,
     pub(crate) svg: Svg,
+}
+
+/// What a legend says about one line.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(crate) struct LegendEntry {
+    pub(crate) color: usize,
+    /// The CSS class of the line.
+    style: &'static str,
+    pub(crate) name: String,
 }
 
 impl Chart {
@@ -77,9 +85,12 @@ impl Chart {
         Self { kind, title: title.to_owned(), subtitle: subtitle.to_owned(), ..Self::default() }
     }
 
-    /// Like [`new`](Self::new), with the heading of a metric.
-    pub(crate) fn of(kind: &'static str, metric: Metric) -> Self {
-        let [title, subtitle] = metric.card_heading();
+    /// Like [`new`](Self::new), with the heading of a metric in a summary.
+    pub(crate) fn of(kind: &'static str, metric: Metric, summary: &Summary) -> Self {
+        let [title, mut subtitle] = metric.card_heading();
+        if metric.across_seeds == AcrossSeeds::Max && summary.rows.iter().any(|row| row.samples.runs > 1) {
+            subtitle += if subtitle.is_empty() { "worst run" } else { ", worst run" };
+        }
         Self::new(kind, &title, &subtitle)
     }
 }

@@ -14,10 +14,16 @@ pub(crate) fn source(summary: &Summary, row: &Row, metric: Metric) -> Option<Str
         metric::BANDWIDTH_MAX => {
             run.evidence.peak.map(|peak| format!("n{} at {}", peak.node, moment(peak.at_seconds)))?
         }
-        metric::BANDWIDTH_NODE_MAX => format!("n{}", run.evidence.busiest_node?),
+        metric::BANDWIDTH_NODE_MAX => busiest_node(run)?,
         _ => return None,
     };
     Some(who + &in_run(row, run))
+}
+
+/// `n7` or `the seed n0`. Results of method 1 don't say.
+pub(crate) fn busiest_node(run: &RunEntry) -> Option<String> {
+    let role = if run.evidence.is_busiest_node_seed { "the seed " } else { "" };
+    Some(format!("{role}n{}", run.evidence.busiest_node?))
 }
 
 /// One undelivered write of the row that has the most.

@@ -1,14 +1,14 @@
 //! Export formats: CSV, HdrHistogram logs, Prometheus, Markdown and JUnit.
 
+pub(crate) mod buckets;
 pub mod csv;
-pub(crate) mod events;
 pub(crate) mod hgrm;
 pub(crate) mod hlog;
 pub mod junit;
+mod labels;
 pub mod markdown;
-pub(crate) mod nodes;
-pub(crate) mod over_time;
 pub(crate) mod prometheus;
+pub(crate) mod run_tables;
 pub(crate) mod series;
 pub(crate) mod tables;
 
@@ -16,7 +16,7 @@ use std::io;
 
 use thiserror::Error;
 
-pub use prometheus::Exposition;
+pub use self::{labels::KeyColumns, prometheus::Exposition};
 
 /// The content of `result.json` or `summary.json`.
 pub fn json(value: &impl serde::Serialize) -> String {

@@ -3,14 +3,14 @@
 use std::{borrow::Cow, io};
 
 use rumormill_results::{
-    Histograms, Metric, Recording, Report, Row, Run, SeriesInterval, Statistic, Summary, metric,
+    CensoredHistogram, Histograms, Metric, Recording, Report, Run, SeriesInterval, Statistic, Summary, metric,
 };
 
 use crate::{
     MAIN_HISTOGRAMS,
     export::{
-        FileProblem, SavedFileError, events, hgrm, hlog, markdown, nodes, over_time, prometheus, series,
-        tables,
+        FileProblem, KeyColumns, SavedFileError, buckets::BucketTable, hgrm, hlog, markdown, prometheus,
+        run_tables, series, tables,
     },
     html,
     layout::Layout,
@@ -23,8 +23,12 @@ const SUMMARY_CSV: &str = "summary.csv";
 /// The subdirectory for histograms.
 const HISTOGRAMS: &str = "histograms";
 
+/// The pooled samples of all rows.
+pub const HISTOGRAMS_CSV: &str = "histograms.csv";
+
 const RUNS_CSV: &str = "runs.csv";
 const SERIES: &str = "series.csv";
+const SAMPLES: &str = "samples.csv";
 const WRITES: &str = "writes.csv";
 const EVENTS: &str = "events.csv";
 const NODES: &str = "nodes.csv";
@@ -33,7 +37,7 @@ const GAUGES: &str = "metrics.prom";
 const RUN_LOG: &str = "histograms.hlog";
 
 /// The files that may accompany a run's `result.json` and `scenario.toml`.
-pub const RUN_FILES: [&str; 5] = [RUN_LOG, SERIES, WRITES, EVENTS, NODES];
+pub const RUN_FILES: [&str; 6] = [RUN_LOG, SERIES, SAMPLES, WRITES, EVENTS, NODES];
 
 /// The distributions that get a percentile file. The log has all of them.
 const PLOTTED: [(Metric, &str); 5] = [
@@ -79,11 +83,12 @@ pub fn summary_files(report: &Report, layout: &Layout) -> Vec<Export> {
     ]
 }
 
-/// The names of `summary.json`, the files rendered from it, and the merged histograms and pages that its rows and
+/// The names of `summary.json`, the files rendered from it, and the histograms and pages that its rows and
 /// runs may have.
 pub fn summary_file_names(summary: &Summary) -> Vec<String> {
-    let mut names =
-        Vec::from([Summary::FILE, SUMMARY_CSV, RUNS_CSV, GAUGES, MARKDOWN, HTML].map(str::to_owned));
+    let mut names = Vec::from(
+        [Summary::FILE, SUMMARY_CSV, RUNS_CSV, HISTOGRAMS_CSV, GAUGES, MARKDOWN, HTML].map(str::to_owned),
+    );
     names.extend(summary.file_stems().iter().flat_map(|stem| histogram_names(stem)));
     names.extend(summary.runs.iter().map(|run| run_page_name(&run.directory)));
     names
@@ -95,37 +100,86 @@ pub fn run_page_name(directory: &str) -> String {
 }
 
 /// Renders the files that accompany a run's `result.json`, omitting those without data.
-pub fn run_files(run: &Run) -> Vec<Export> {
+pub fn run_files(run: &Run, keys: &KeyColumns) -> Vec<Export> {
     let stages = run.details.stages.iter().zip(&run.recording.stage_histograms);
     let log = hlog::write(run.conditions.measured_seconds, &run.recording.histograms, stages);
 
     let mut files = Vec::from_iter(log.map(|log| Export::new(RUN_LOG, log)));
     for (name, text) in [
         (SERIES, series::write(run)),
-        (WRITES, over_time::write(run)),
-        (EVENTS, Some(events::write(run))),
-        (NODES, nodes::write(run)),
+        (SAMPLES, Some(run_tables::samples(run))),
+        (WRITES, run_tables::write_windows(run)),
+        (EVENTS, Some(run_tables::events(run))),
+        (NODES, run_tables::nodes(run)),
     ] {
-        files.extend(text.map(|text| Export::new(name, text)));
+        let Some(text) = text else { continue };
+        files.push(Export::new(
+            name,
+            keys.label(run, text.as_bytes()).expect("we have just written this table"),
+        ));
     }
     files
 }
 
-/// The log and the percentile files of each row's merged histograms.
-pub fn histogram_files(
-    summary: &Summary,
-    histograms: impl Iterator<Item = Histograms>,
-) -> impl Iterator<Item = Export> {
-    let seconds =
-        |row: &Row| row.cluster().map_or(0.0, |cluster| cluster.measured_seconds * row.samples.runs as f64);
-    let rows = summary.rows.iter().zip(summary.file_stems()).zip(histograms);
-    rows.flat_map(move |((row, stem), histograms)| {
-        let log = hlog::write(seconds(row), &histograms, []);
+/// New versions of a saved run's CSV files, if their keys or its point have changed because its sweep was extended.
+///
+/// # Errors
+/// If a file is unreadable or corrupt.
+pub fn relabeled_files(
+    run: &Run,
+    keys: &KeyColumns,
+    read: ReadFile<'_>,
+) -> Result<Vec<Export>, SavedFileError> {
+    let mut files = Vec::new();
+    for name in RUN_FILES.into_iter().filter(|&name| name != RUN_LOG) {
+        let changed =
+            parse(name, read, |table| Ok(Some(keys.label(run, table)?).filter(|new| new != table)))?;
+        files.extend(changed.map(|content| Export::new(name, content)));
+    }
+    Ok(files)
+}
+
+/// The log and the percentile files of each row's pooled samples, followed by the table of all of them.
+pub fn histogram_files(summary: &Summary, histograms: impl Iterator<Item = Histograms>) -> Vec<Export> {
+    let mut files = Vec::new();
+    let mut table = BucketTable::new(summary);
+    for ((row, stem), histograms) in summary.rows.iter().zip(summary.file_stems()).zip(histograms) {
+        table.add(row, &histograms);
+
+        let seconds = row.cluster().map_or(0.0, |cluster| cluster.measured_seconds * row.samples.runs as f64);
+        let log = hlog::write(seconds, &histograms, []);
         let plots =
             PLOTTED.map(|(metric, _)| Some(hgrm::write(histograms.get(metric)?, metric).into_bytes()));
-        let files = histogram_names(&stem).into_iter().zip([log].into_iter().chain(plots));
-        files.filter_map(|(name, content)| Some(Export::new(name, content?)))
-    })
+        for (name, content) in histogram_names(&stem).into_iter().zip([log].into_iter().chain(plots)) {
+            files.extend(content.map(|content| Export::new(name, content)));
+        }
+    }
+    files.push(Export::new(HISTOGRAMS_CSV, table.text));
+    files
+}
+
+/// Renders [`HISTOGRAMS_CSV`] again from the logs of the rows. `None` unless those have all samples.
+///
+/// # Errors
+/// If a log is unreadable or corrupt.
+pub fn restore_histogram_table(
+    summary: &Summary,
+    read: ReadFile<'_>,
+) -> Result<Option<Export>, SavedFileError> {
+    let mut table = BucketTable::new(summary);
+    for (row, stem) in summary.rows.iter().zip(summary.file_stems()) {
+        let Some(setup) = &row.setup else { continue };
+        if setup.method_version < Run::FIRST_METHOD_WITH_ALL_SAMPLES {
+            return Ok(None);
+        }
+        let histograms = read_histograms(&stem, read)?;
+        if Histograms::metrics().any(|metric| row.metrics.has(metric) && histograms.samples(metric).is_none())
+        {
+            return Ok(None);
+        }
+        table.add(row, &histograms);
+    }
+    Ok(Some(Export::new(HISTOGRAMS_CSV, table.text)))
 }
 
 /// The name of the log, followed by those of the percentile files.
@@ -198,9 +252,14 @@ pub fn read_recording(run: &Run, read: ReadFile<'_>) -> Result<Recording, SavedF
 
 /// Whether the histograms have the run's sample counts, and its percentiles where no sample is missing.
 fn belong_to(histograms: &Histograms, run: &Run) -> bool {
+    let has_all_samples = run.method_version >= Run::FIRST_METHOD_WITH_ALL_SAMPLES;
     Histograms::metrics().all(|row| {
         let samples = run.samples(row);
-        let Some(histogram) = histograms.get(row) else { return samples.observed == 0 };
+        let counts = histograms.samples(row).map(CensoredHistogram::counts).unwrap_or_default();
+        if has_all_samples && counts != samples {
+            return false;
+        }
+        let Some(histogram) = histograms.get(row) else { return true };
 
         let mut quantiles =
             row.parts().into_iter().filter_map(|metric| Some((metric, metric.statistic?.quantile()?)));

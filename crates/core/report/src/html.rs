@@ -61,7 +61,7 @@ impl Page {
     fn render(&self, layout: &Layout) -> String {
         let (status, script, connections) = match self.progress {
             Some(_) => ("RUNNING".to_owned(), LIVE_SCRIPT, "; connect-src 'self'"),
-            None => (layout.status.to_string(), SCRIPT, ""),
+            None => (layout.status_text(), SCRIPT, ""),
         };
         // Browsers normalize line endings before hashing, and a checkout may have CRLF.
         let script = script.replace('\r', "");

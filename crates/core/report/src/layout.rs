@@ -144,7 +144,7 @@ impl Layout {
             invocation: summary.invocation.clone(),
             conditions: conditions::describe(summary),
             blocks,
-            checks: checks::checks(summary),
+            checks: checks::checks(&answer),
             thresholds: summary.thresholds.clone(),
             sources: checks::sources(summary),
             warnings: warnings(summary),
@@ -156,7 +156,7 @@ impl Layout {
     pub(crate) fn notices_of(summary: &Summary) -> Self {
         Self {
             setting: conditions::brief(summary),
-            checks: checks::checks(summary),
+            checks: checks::checks(&Answer::untitled(summary)),
             thresholds: summary.thresholds.clone(),
             sources: checks::sources(summary),
             warnings: summary.warnings.clone(),
@@ -187,12 +187,28 @@ impl Layout {
         self.warning_lines().chain(self.checks.clone()).chain(thresholds).collect()
     }
 
+    /// The status, with a caveat if it would read as an all-clear although the cluster had errors.
+    pub fn status_text(&self) -> String {
+        if self.has_unjudged_problems() {
+            format!("{} (with problems)", self.status)
+        } else {
+            self.status.to_string()
+        }
+    }
+
+    /// Only thresholds can make a valid result fail, however badly the cluster did.
+    fn has_unjudged_problems(&self) -> bool {
+        let has_errors = self.checks.iter().any(|check| check.tone == Tone::Bad);
+        self.status == Status::Ok && self.has_trouble || self.status <= Status::Pass && has_errors
+    }
+
     /// `OK` only says that the measurement is valid, so it is never green.
-    pub(crate) const fn tone(&self) -> Option<Tone> {
+    pub(crate) fn tone(&self) -> Option<Tone> {
         match self.status {
-            Status::Ok if !self.has_trouble => None,
+            _ if self.has_unjudged_problems() => Some(Tone::Warning),
+            Status::Ok => None,
             Status::Pass => Some(Tone::Good),
-            Status::Ok | Status::Stopped => Some(Tone::Warning),
+            Status::Stopped => Some(Tone::Warning),
             Status::Fail | Status::Invalid => Some(Tone::Bad),
         }
     }

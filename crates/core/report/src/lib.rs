@@ -24,7 +24,8 @@ pub mod terminal;
 pub use answer::Answer;
 pub use distribution::MAIN_HISTOGRAMS;
 pub use files::{
-    Export, HTML, RUN_FILES, ReadFile, histogram_files, is_export, read_histograms, read_main_histograms,
-    read_recording, read_series, run_files, run_page_name, summary_file_names, summary_files,
+    Export, HISTOGRAMS_CSV, HTML, RUN_FILES, ReadFile, histogram_files, is_export, read_histograms,
+    read_main_histograms, read_recording, read_series, relabeled_files, restore_histogram_table, run_files,
+    run_page_name, summary_file_names, summary_files,
 };
 pub use layout::{Detail, Layout, Table};

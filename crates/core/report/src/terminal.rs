@@ -70,7 +70,7 @@ pub fn render(layout: &Layout, options: &Options) -> String {
     text.extend(options.hints.iter().map(|hint| format!("hint: {}\n", printable(hint))));
     text += &paint(&paragraph(line_width, "", &format!("{}.", layout.title)), &palette.plain().bold());
 
-    let status = palette.tone(layout.tone()).bold().apply_to(layout.status);
+    let status = palette.tone(layout.tone()).bold().apply_to(layout.status_text());
     text + format!("{status}  {}", printable(&options.location)).trim_end() + "\n"
 }
 

@@ -121,33 +121,44 @@ impl Histogram {
     }
 }
 
-/// The observed samples of the distributions that are [merged](crate::metric::AcrossSeeds::Merged) across seeds.
+/// The samples of each distribution.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Histograms(BTreeMap<String, Histogram>);
+pub struct Histograms(BTreeMap<&'static str, CensoredHistogram>);
 
 impl Histograms {
-    /// The metrics that have a histogram.
+    /// The metrics that are distributions.
     pub fn metrics() -> impl Iterator<Item = Metric> {
-        metric::TABLE.iter().copied().filter(|row| row.across_seeds == metric::AcrossSeeds::Merged)
+        metric::TABLE.iter().copied().filter(|row| row.kind == metric::Kind::Distribution)
     }
 
-    /// Replaces a metric's histogram. An empty one removes it.
-    pub fn set(&mut self, metric: Metric, histogram: Histogram) {
-        if histogram.count() > 0 && metric.across_seeds == metric::AcrossSeeds::Merged {
-            self.0.insert(metric.base_name.to_owned(), histogram);
+    /// Replaces a distribution's samples, or removes it if there are none.
+    pub fn set(&mut self, metric: Metric, samples: impl Into<CensoredHistogram>) {
+        let samples = samples.into();
+        if samples.counts().total() > 0 {
+            self.0.insert(metric.base_name, samples);
         } else {
             self.0.remove(metric.base_name);
         }
     }
 
-    /// A metric's histogram, if it has any samples.
-    pub fn get(&self, metric: Metric) -> Option<&Histogram> {
+    /// All samples of a distribution, if it has any.
+    pub fn samples(&self, metric: Metric) -> Option<&CensoredHistogram> {
         self.0.get(metric.base_name)
     }
 
-    /// All histograms, in the order of the table.
-    pub fn iter(&self) -> impl Iterator<Item = (Metric, &Histogram)> {
-        Self::metrics().filter_map(|metric| Some((metric, self.get(metric)?)))
+    /// The observed samples of a distribution, if it has any.
+    pub fn get(&self, metric: Metric) -> Option<&Histogram> {
+        Some(&self.samples(metric)?.observed).filter(|observed| observed.count() > 0)
+    }
+
+    /// All distributions, in the order of the table.
+    pub fn iter(&self) -> impl Iterator<Item = (Metric, &CensoredHistogram)> {
+        Self::metrics().filter_map(|metric| Some((metric, self.samples(metric)?)))
+    }
+
+    /// Whether no distribution has a sample.
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
     }
 }
 

@@ -109,10 +109,12 @@ pub enum Better {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum AcrossSeeds {
-    /// Their mean. Percentiles above the median come from the worst run.
+    /// Their mean.
     Mean,
-    /// Like `Mean`, but runs save their histograms, and those percentiles come from the merged one.
+    /// Their samples are pooled, and every statistic comes from the pool. This applies to all distributions.
     Merged,
+    /// Their mean, weighted by the uptime of their nodes. That divides the totals of all runs by their node-seconds.
+    Weighted,
     /// Their sum, so that a single bad run can't be averaged away.
     Sum,
     /// The largest, because each is already a worst case.
@@ -331,7 +333,14 @@ impl Metric {
         // In version 1, a mean left out the events that hadn't finished.
         let is_censored_mean =
             self.statistic == Some(Statistic::Mean) && self.unit != Unit::Rate && value.is_lower_bound;
-        self.redefined_in.max(if is_censored_mean { 2 } else { 1 })
+        // Before version 3, a row took the tails of these distributions from its worst run.
+        let was_worst_run = self.tail_quantile().is_some_and(|quantile| quantile < 1.0)
+            && matches!(
+                self.group,
+                MetricGroup::CatchUp | MetricGroup::Churn | MetricGroup::Election | MetricGroup::Consensus
+            );
+
+        if was_worst_run { 3 } else { self.redefined_in.max(if is_censored_mean { 2 } else { 1 }) }
     }
 
     /// Whether it counts something that went wrong, such as lost writes.
@@ -392,6 +401,17 @@ mod tests {
         assert_eq!(Metric::find("bandwidth"), Some(BANDWIDTH));
         for name in ["", "bandwidth-for", "bandwidth-for-nothing", "writes-p99", "writes-", "writess"] {
             assert_eq!(Metric::find(name), None, "{name}");
+        }
+    }
+
+    #[test]
+    fn all_distributions_are_pooled() {
+        for metric in TABLE {
+            assert_eq!(
+                metric.kind == Kind::Distribution,
+                metric.across_seeds == AcrossSeeds::Merged,
+                "{metric}"
+            );
         }
     }
 

@@ -122,16 +122,20 @@ impl Run {
     pub const SCHEMA_VERSION: u32 = 7;
 
     /// Incremented whenever a metric changes its meaning, or a model its results.
-    pub const METHOD_VERSION: u32 = 2;
+    pub const METHOD_VERSION: u32 = 3;
+
+    /// The first method whose histogram logs have all samples. Earlier ones lack the censored samples, and some
+    /// distributions.
+    pub const FIRST_METHOD_WITH_ALL_SAMPLES: u32 = 3;
 
     /// Sets a distribution's statistics, sample count and histogram, unless it has no samples.
     pub fn set_distribution(&mut self, metric: Metric, samples: impl Into<CensoredHistogram>) {
         let samples = samples.into();
-        let count = SampleCount { observed: samples.observed.count(), missing: samples.censored.count() };
+        let count = samples.counts();
         if count.total() > 0 {
             self.metrics.set_distribution(metric, &samples);
             self.samples.insert(metric.base_name.to_owned(), count);
-            self.recording.histograms.set(metric, samples.observed);
+            self.recording.histograms.set(metric, samples);
         }
     }
 
@@ -149,8 +153,15 @@ impl Run {
             self.samples.remove(row.base_name);
             self.samples
                 .extend(other.samples.get(row.base_name).map(|count| (row.base_name.to_owned(), *count)));
-            let histogram = other.recording.histograms.get(row).cloned();
-            self.recording.histograms.set(row, histogram.unwrap_or_default());
+            let samples = other.recording.histograms.samples(row).cloned();
+            self.recording.histograms.set(row, samples.unwrap_or_default());
+        }
+
+        if is_selected(metric::WRITES) {
+            self.recording.writes.clone_from(&other.recording.writes);
+        }
+        if is_selected(metric::FAILURES) {
+            self.recording.crashes.clone_from(&other.recording.crashes);
         }
     }
 

@@ -4,6 +4,7 @@
 mod aggregate;
 mod bottleneck;
 mod builder;
+mod cost;
 mod differences;
 mod drift;
 mod health;
@@ -22,13 +23,13 @@ use serde::{Deserialize, Serialize};
 
 use self::builder::stems;
 use crate::{
-    Conditions, Diagnostic, Evidence, Metric, Metrics, NotChecked, StageResult, Threshold, ThresholdResult,
-    VerdictStatus, Warning, metric,
+    Check, Conditions, Diagnostic, Evidence, Metric, Metrics, NotChecked, StageResult, Threshold,
+    ThresholdResult, VerdictStatus, Warning, metric,
 };
 
 pub use self::{
-    bottleneck::*, builder::*, differences::*, invocation::*, load::*, parameter::*, point::*, report::*,
-    samples::*, setup::*,
+    bottleneck::*, builder::*, cost::*, differences::*, hub::*, invocation::*, load::*, parameter::*,
+    point::*, report::*, samples::*, setup::*,
 };
 
 /// The content of `summary.json`. Numbers are in base units: bytes, seconds and fractions from 0 to 1.
@@ -47,7 +48,7 @@ pub struct Summary {
     pub is_simulated_by_default: bool,
     /// The worst status of any row.
     pub status: Status,
-    /// What the headline and each row's `relative` compare.
+    /// The cost, which the title, the headline, each row's `relative` and the search for the cheapest row compare.
     pub ratio_metric: RatioMetric,
     /// The main ratio, if the result has a single point and both rows are fit for comparison.
     pub headline: Option<Headline>,
@@ -100,28 +101,6 @@ impl From<SavedKind> for SummaryKind {
     }
 }
 
-/// The measure of traffic that a summary's ratios compare.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum RatioMetric {
-    /// The mean bandwidth per node.
-    #[default]
-    #[serde(rename = "bandwidth-mean")]
-    Bandwidth,
-    /// The median traffic that a node needs to catch up.
-    #[serde(rename = "catch-up-bytes-p50")]
-    CatchUpBytes,
-}
-
-impl RatioMetric {
-    /// The row of the metric table.
-    pub const fn metric(self) -> Metric {
-        match self {
-            Self::Bandwidth => metric::BANDWIDTH,
-            Self::CatchUpBytes => metric::CATCH_UP_BYTES,
-        }
-    }
-}
-
 /// The traffic of one variant as a multiple of another's, with the workload that determines it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Headline {
@@ -129,7 +108,7 @@ pub struct Headline {
     pub subject: String,
     /// The denominator's variant.
     pub baseline: String,
-    /// The mean of the per-seed ratios.
+    /// The quotient of their costs.
     pub ratio: f64,
     /// The fraction of state that changes per second.
     pub changed_fraction_per_second: f64,
@@ -138,7 +117,7 @@ pub struct Headline {
 /// The outcome of a search for the best settings.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CheapestPassing {
-    /// The name of the row with the lowest bandwidth that passes its thresholds and [is healthy](Row::is_healthy).
+    /// The name of the row with the lowest [cost](RatioMetric) that passes its thresholds and [is healthy](Row::is_healthy).
     /// `None` if there is none.
     pub row: Option<String>,
 }
@@ -266,13 +245,19 @@ impl Summary {
         self.rows.iter().filter(is_checked).collect()
     }
 
+    /// The thresholds that a row failed, each with its check.
+    pub fn failed_checks(&self, row: &Row) -> impl Iterator<Item = (&Threshold, &Check)> {
+        let name = row.name();
+        let has_failed = row.status == Status::Fail;
+        self.thresholds.iter().filter(move |result| has_failed && !result.passed).filter_map(move |result| {
+            let check = result.checks.iter().find(|check| !check.passed && check.row == name)?;
+            Some((result.parsed()?, check))
+        })
+    }
+
     /// Whether a row failed a threshold on this metric.
     pub fn has_failed(&self, row: &Row, metric: Metric) -> bool {
-        let failed = self.thresholds.iter().filter(|result| !result.passed && row.status == Status::Fail);
-        let on_metric =
-            failed.filter(|result| result.parsed().is_some_and(|threshold| threshold.metric() == metric));
-        let name = row.name();
-        on_metric.flat_map(|result| &result.checks).any(|check| !check.passed && check.row == name)
+        self.failed_checks(row).any(|(threshold, _)| threshold.metric() == metric)
     }
 
     /// Whether conclusions may be drawn from its valid rows. A sweep may push some rows beyond what can be measured.
@@ -296,14 +281,17 @@ impl Summary {
         own.sorted_by_key(|run| run.seed).collect()
     }
 
-    /// The run of a row with the highest value of a listed metric, or the earliest of several. Invalid values come last.
+    /// The run of a row with the highest value of a listed metric, or the earliest of several.
     pub fn worst_run(&self, row: &Row, metric: Metric) -> Option<&RunEntry> {
+        self.extreme_run(row, metric, true)
+    }
+
+    /// Like [`worst_run`](Self::worst_run), or with the lowest value unless `is_highest`.
+    pub fn extreme_run(&self, row: &Row, metric: Metric, is_highest: bool) -> Option<&RunEntry> {
         let own = self.runs.iter().filter(|run| run.variant == row.variant && run.point == row.point);
-        let measured = own.filter_map(|run| Some((run, run.metrics.get(metric)?)));
-        let worst = measured.min_by(|(_, left), (_, right)| {
-            left.is_invalid.cmp(&right.is_invalid).then(right.number.total_cmp(&left.number))
-        });
-        worst.map(|(run, _)| run)
+        let sign = if is_highest { -1.0 } else { 1.0 };
+        let measured = own.filter_map(|run| Some((run, sign * run.metrics.number(metric)?)));
+        measured.min_by(|(_, left), (_, right)| left.total_cmp(right)).map(|(run, _)| run)
     }
 
     /// Names a row by its values of these parameters, and by its variant if the rows have several.

@@ -5,14 +5,18 @@ use std::path::{Path, PathBuf};
 use blake3::Hash;
 use rumormill_coordinator::Variant;
 use rumormill_protocol::Error;
-use rumormill_report::{Detail, Export, Layout, export, histogram_files, summary_file_names, summary_files};
+use rumormill_report::{
+    Detail, Export, Layout,
+    export::{self, KeyColumns},
+    histogram_files, relabeled_files, summary_file_names, summary_files,
+};
 use rumormill_results::{Histograms, Report, Run, RunEntry, Summary, SummaryKind};
 
 use crate::{
     files::{
         OverwritePolicy, RunDirectory,
         charts::load_row_charts,
-        inventory, logs,
+        confined, inventory, logs,
         result::{RESULT, SCENARIO},
         staging, summary,
     },
@@ -112,11 +116,17 @@ impl Destination {
         inventory::reject_foreign_files(&self.out_dir, &paths)
     }
 
-    /// Begins the result of a scenario. `fingerprints` identify the runs that `--resume` may reuse.
+    /// Begins the result of a scenario. `fingerprints` identify the runs that `--resume` may reuse, and `keys` are
+    /// those of all its points.
     ///
     /// # Errors
     /// If its directory cannot be created.
-    pub fn begin<'a>(&'a self, scenario_toml: &'a str, fingerprints: &[Hash]) -> Result<Draft<'a>, Error> {
+    pub fn begin<'a>(
+        &'a self,
+        scenario_toml: &'a str,
+        fingerprints: &[Hash],
+        keys: KeyColumns,
+    ) -> Result<Draft<'a>, Error> {
         let out_dir = &self.out_dir;
         let directory = match self.existing {
             OverwritePolicy::Resume => resume::latest_directory(out_dir, scenario_toml, fingerprints),
@@ -125,7 +135,7 @@ impl Destination {
             }
             OverwritePolicy::Reject | OverwritePolicy::Overwrite => RunDirectory::existing(self.path()),
         };
-        Ok(Draft { out_dir, directory, scenario_toml })
+        Ok(Draft { out_dir, directory, scenario_toml, keys })
     }
 
     /// The path of the directory.
@@ -139,6 +149,7 @@ pub struct Draft<'a> {
     out_dir: &'a RunDirectory,
     pub(crate) directory: RunDirectory,
     scenario_toml: &'a str,
+    keys: KeyColumns,
 }
 
 impl Draft<'_> {
@@ -170,7 +181,18 @@ impl Draft<'_> {
         let entry = &outline.runs[index];
         run.labels.point = entry.point.clone();
         run.origin.machine.commit.clone_from(&outline.invocation.machine.commit);
-        staging::save_run(&self.directory, &entry.directory, &run)
+        staging::save_run(&self.directory, &entry.directory, &run, &self.keys)
+    }
+
+    /// Gives the CSV files of a reused run the labels of its entry, because extending a sweep can add a key.
+    pub(crate) fn relabel_run(&self, entry: &RunEntry, run: &mut Run) -> Result<(), Error> {
+        run.labels.point = entry.point.clone();
+        let directory = self.directory.path().join(&entry.directory);
+        let files = relabeled_files(run, &self.keys, &|name| confined::read_if_present(&directory, name));
+        for file in files.map_err(|error| Error::input(format!("in {}: {error}", directory.display())))? {
+            self.directory.write(&format!("{}/{}", entry.directory, file.name), &file.content)?;
+        }
+        Ok(())
     }
 
     /// Writes the final files. Only a complete result replaces an earlier one.

@@ -14,5 +14,6 @@ mod schedule;
 
 pub use destination::{Destination, Draft, Outcome};
 pub use plan::Plan;
+pub use rumormill_report::export::KeyColumns;
 pub use run::measure_and_save;
 pub use schedule::SweepProgress;

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use rumormill_coordinator::{Registry, Variant};
 use rumormill_protocol::Error;
-use rumormill_results::{Invocation, RatioMetric, RatioVariants, SummaryBuilder, Threshold};
+use rumormill_results::{Invocation, RatioVariants, SummaryBuilder, Threshold};
 use rumormill_scenario::Case;
 
 use crate::{Destination, files::OverwritePolicy};
@@ -111,9 +111,7 @@ impl<'a> Plan<'a> {
         builder.thresholds.clone_from(&self.thresholds);
         builder.reference = self.reference;
         builder.is_simulated_by_default = self.is_simulated_by_default;
-        if self.variants.iter().all(|variant| variant.case.is_single_catch_up()) {
-            builder.ratio_metric = RatioMetric::CatchUpBytes;
-        }
+        builder.is_single_catch_up = self.variants.iter().all(|variant| variant.case.is_single_catch_up());
         builder
     }
 }

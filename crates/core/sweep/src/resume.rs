@@ -131,7 +131,7 @@ pub(crate) fn finished_run(directory: &Path) -> Option<(Hash, Run)> {
     let fingerprint = Hash::from_hex(run.origin.fingerprint.as_ref()?).ok()?;
 
     let Recording { histograms, series, .. } = &run.recording;
-    let has_files = !series.is_empty() && histograms.iter().next().is_some();
+    let has_files = !series.is_empty() && !histograms.is_empty();
     (has_files && !run.verdict.unfinished).then_some((fingerprint, run))
 }
 

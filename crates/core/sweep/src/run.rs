@@ -9,6 +9,7 @@ use std::{
 use blake3::Hash;
 use rumormill_coordinator::Variant;
 use rumormill_protocol::Error;
+use rumormill_report::export::KeyColumns;
 use rumormill_results::{Run, SummaryBuilder, differences, units::pluralize};
 
 use crate::{
@@ -34,8 +35,9 @@ pub fn measure_and_save(
     progress: &mut dyn SweepProgress,
 ) -> Result<Outcome, Error> {
     let fingerprints = fingerprint::for_plan(plan)?;
+    let keys = KeyColumns::new(plan.variants.iter().map(|variant| &variant.point));
     let mut sweep = Sweep {
-        draft: destination.begin(&plan.file, &fingerprints)?,
+        draft: destination.begin(&plan.file, &fingerprints, keys)?,
         fingerprints,
         libraries: LibraryVersions::default(),
         variants: plan.variants,
@@ -123,7 +125,15 @@ impl<'a> Sweep<'a> {
         for task in tasks {
             let planned = self.fingerprints[task.run.index];
             match resume::finished_run(&task.directory).filter(|(found, _)| *found == planned) {
-                Some((_, run)) if !resume::is_worth_repeating(&run) => self.add(task.run, &run),
+                Some((_, mut run)) if !resume::is_worth_repeating(&run) => {
+                    // A damaged table doesn't affect the summary, so the run is still worth reusing.
+                    if let Err(error) =
+                        self.draft.relabel_run(&self.builder.outline().runs[task.run.index], &mut run)
+                    {
+                        progress.warn(&error);
+                    }
+                    self.add(task.run, &run);
+                }
                 other => {
                     invalid_runs += u64::from(other.is_some());
                     waiting.push(task);

@@ -3,7 +3,6 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use itertools::Itertools;
 use rumormill_coordinator::Registry;
 use rumormill_diff::{
     ComparedPoint, Comparison, Conclusion, Criteria, Failures, InvalidResults, LoadComparison,
@@ -142,23 +141,16 @@ fn compare_runs(args: &DiffArgs, min_effect: Option<f64>, registry: &Registry) -
         );
     }
 
-    // Without histograms, a tail is that of the worst run, which mustn't be compared with a merged one.
-    let has_histograms = saved.iter().all(|side| side.runs[0].run.origin.is_complete());
+    let has_runs = saved.iter().all(|side| side.runs[0].run.origin.is_complete());
     let mut requested =
         criteria.thresholds.iter().map(Threshold::metric).chain(criteria.only.iter().copied());
-    if !has_histograms && let Some(metric) = requested.find(|metric| !metric.is_listed()) {
+    if !has_runs && let Some(metric) = requested.find(|metric| !metric.is_listed()) {
         return Err(Error::input(format!("a summary doesn't have `{metric}` for each run"))
             .hint("pass the whole result directories, or choose a metric of runs.csv"));
     }
 
-    // The charts of a sweep don't use its histograms.
-    let is_sweep = |side: &SavedRuns| !side.runs.iter().map(|saved| &saved.run.labels.point).all_equal();
-    let needs_histograms = !saved.iter().all(is_sweep) || !criteria.thresholds.is_empty();
     let read_recording = |run: &mut Run, directory: &Path| {
-        if has_histograms
-            && needs_histograms
-            && let Err(error) = load_recording(run, directory)
-        {
+        if has_runs && let Err(error) = load_recording(run, directory) {
             output::print_warning(&format!("ignoring the histograms in {}: {error}", directory.display()));
         }
     };
@@ -223,7 +215,9 @@ fn save(args: &DiffArgs, report: &Report, layout: &Layout) -> Result<String, Err
 
     let mut files = vec![Export::new(Summary::FILE, export::json(&report.summary))];
     files.extend(summary_files(report, layout));
-    files.extend(histogram_files(&report.summary, report.histograms.iter().cloned()));
+    if report.histograms.iter().any(|all| !all.is_empty()) {
+        files.extend(histogram_files(&report.summary, report.histograms.iter().cloned()));
+    }
     out_dir.save(files)?;
     Ok(sweep::location(Some(out_dir.path())))
 }

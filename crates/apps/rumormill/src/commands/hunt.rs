@@ -10,7 +10,7 @@ use rumormill_protocol::Error;
 use rumormill_report::{Detail, Export, HTML, Layout, html};
 use rumormill_results::{Report, Run, metric};
 use rumormill_scenario::{BackendKind, FaultKind, ScenarioBuilder, key};
-use rumormill_sweep::{Destination, SweepProgress, files::staging};
+use rumormill_sweep::{Destination, KeyColumns, SweepProgress, files::staging};
 use serde_json::{Value, json};
 
 use crate::{
@@ -248,7 +248,7 @@ fn replay(finding: &Finding, registry: &Registry, monitor: &mut Monitor) -> Resu
 /// The result and report of a replay, in the subdirectory `name`.
 fn replay_files(run: &Run, name: &str) -> impl Iterator<Item = Export> {
     let report = Report::from(run.clone());
-    let mut files = staging::run_files(run);
+    let mut files = staging::run_files(run, &KeyColumns::default());
     files.push(Export::new(HTML, html::report(&report, &Layout::new(&report, Detail::Summary))));
     files.into_iter().map(move |file| Export { name: format!("{name}/{}", file.name), ..file })
 }

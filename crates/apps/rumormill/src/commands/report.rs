@@ -7,12 +7,12 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use rumormill_protocol::Error;
 use rumormill_report::{
-    Detail, Export, HTML, Layout, MAIN_HISTOGRAMS,
-    chart::Plot,
+    Detail, Export, HISTOGRAMS_CSV, HTML, Layout, MAIN_HISTOGRAMS,
+    chart::{DistributionChart, Plot},
     html::{self, embedded_invocation},
-    is_export, run_page_name, summary_files,
+    is_export, restore_histogram_table, run_page_name, summary_files,
 };
-use rumormill_results::{Metric, Report, Status, SummaryKind, text::shell_word};
+use rumormill_results::{Report, Status, SummaryKind, text::shell_word};
 use rumormill_sweep::files::{RunDirectory, confined};
 
 use crate::{
@@ -33,6 +33,7 @@ Examples:
   rumormill report compare-300 --plot compare.svg
   rumormill report sizes --plot slide.png --title 'Deltas scale, and full state does not'
   rumormill report compare-300 --plot slide.pdf --chart bandwidth
+  rumormill report compare-300 --plot figure.pdf --chart convergence-cdf --title ''
   rumormill report sweep --plot sweep.svg --metric duplicates,time-to-99pct
   rumormill report settings --plot trade-off.svg --x bandwidth --y convergence-p99";
 
@@ -42,7 +43,8 @@ files. For a single run's subdirectory, it writes RUN.html next to that director
 summary.json is only read. For any other directory, it lists the results below it.
 
 A plot is a 16:9 slide with the answer and the conditions. It shows the report's main charts, or the
-timeline of a single run with faults, churn, stages or a trace.
+timeline of a single run with faults, churn, stages or a trace. A CDF is 8.5 cm wide instead, to fit
+a paper's column. With --title '', it has neither a headline nor the conditions.
 
 --x and --y draw a trade-off plot. Each variant gets a point per combination of node.* settings, a
 line through the best ones, and a ring around the default. Other swept keys, such as network.loss,
@@ -68,7 +70,7 @@ pub(crate) struct ReportArgs {
     /// Plot title [default: the answer]
     #[arg(long, value_name = "TEXT", requires = "plot")]
     pub(crate) title: Option<String>,
-    /// Plot a histogram: bandwidth, convergence or detection
+    /// Plot the histograms of bandwidth, convergence or detection, or their CDFs, as in convergence-cdf
     #[arg(
         long,
         value_name = "NAME",
@@ -76,7 +78,7 @@ pub(crate) struct ReportArgs {
         conflicts_with = "metric",
         value_parser = distribution
     )]
-    pub(crate) chart: Option<Metric>,
+    pub(crate) chart: Option<DistributionChart>,
     /// Metrics to plot for a comparison or sweep, such as bandwidth,detection
     #[arg(long, value_name = "NAMES", value_delimiter = ',', requires = "plot")]
     pub(crate) metric: Vec<String>,
@@ -93,9 +95,15 @@ pub(crate) struct ReportArgs {
     pub(crate) y: Option<String>,
 }
 
-fn distribution(name: &str) -> Result<Metric, Error> {
-    let known = MAIN_HISTOGRAMS.into_iter().find(|metric| metric.base_name == name);
-    known.ok_or_else(|| Error::input("possible values: bandwidth, convergence, detection"))
+fn distribution(name: &str) -> Result<DistributionChart, Error> {
+    let cdf_of = name.strip_suffix("-cdf");
+    match MAIN_HISTOGRAMS.into_iter().find(|metric| metric.base_name == cdf_of.unwrap_or(name)) {
+        Some(metric) if cdf_of.is_some() => Ok(DistributionChart::Cdf(metric)),
+        Some(metric) => Ok(DistributionChart::Histograms(metric)),
+        None => Err(Error::input(
+            "possible values: bandwidth, convergence, detection, bandwidth-cdf, convergence-cdf, detection-cdf",
+        )),
+    }
 }
 
 /// Prints or plots a result. The exit code doesn't depend on the result's status.
@@ -199,6 +207,13 @@ fn restore_and_print(report: &Report, directory: &Path, detail: Detail) -> Resul
         files.retain(|file| file.name != HTML);
     }
 
+    // This table takes the logs of all rows, which are slow to read, and it never changes.
+    if report.summary.kind != SummaryKind::Diff && !directory.join(HISTOGRAMS_CSV).exists() {
+        match restore_histogram_table(&report.summary, &|name| confined::read_if_present(directory, name)) {
+            Ok(table) => files.extend(table),
+            Err(error) => output::print_warning(&format!("{HISTOGRAMS_CSV} is missing: {error}")),
+        }
+    }
     restore(directory, files)?;
 
     let mut hints = sweep::hints(&report.summary, directory, directory);
@@ -249,7 +264,7 @@ fn plot(report: &Report, file: &Path, args: &ReportArgs) -> Result<(), Error> {
 
     let plot = Plot {
         title: args.title.clone(),
-        histogram: args.chart,
+        distribution: args.chart,
         metrics: metrics("--metric", &args.metric)?,
         axes: [metrics("--x", args.x.as_slice())?, metrics("--y", args.y.as_slice())?]
             .concat()

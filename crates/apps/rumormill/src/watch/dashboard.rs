@@ -144,6 +144,7 @@ impl Dashboard {
             faults: state.faults,
             stage_starts_seconds: state.stage_starts_seconds,
             has_joined: self.has_joined,
+            measured: state.measured,
             ..Track::default()
         }
     }

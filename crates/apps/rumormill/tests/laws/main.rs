@@ -23,6 +23,7 @@ mod outputs;
 mod program;
 mod recovery;
 mod runner;
+mod samples;
 mod scenario;
 mod series;
 mod settings;

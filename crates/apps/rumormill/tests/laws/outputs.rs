@@ -103,7 +103,7 @@ pub(crate) fn outputs_agree(outcome: &Outcome, summary: &Summary) -> TestCaseRes
     let footnotes = summary.codes();
     for (output, status, footnote) in [
         (terminal, r"\n(\w+) .*\n$", r"\n\[\d+\] +([\w-]+)(?::|,| \(invalid)"),
-        (&markdown, r"^.* (\w+)\n", r"\n- \*\*\[\d+\]\*\* ([\w-]+)"),
+        (&markdown, r"^.* ([A-Z]+)(?: \(with problems\))?\n", r"\n- \*\*\[\d+\]\*\* ([\w-]+)"),
         (&html, r#"id="status"[^>]*>(\w+)"#, r"\[\d+\] <span>([\w-]+)"),
     ] {
         prop_assert_eq!(find_all(status, output), [summary_status.as_str()]);
@@ -225,7 +225,7 @@ fn tables(markdown: &str) -> Vec<Vec<Vec<&str>>> {
     tables.collect()
 }
 
-fn read_csv(outcome: &Outcome, name: &str) -> Vec<Row> {
+pub(crate) fn read_csv(outcome: &Outcome, name: &str) -> Vec<Row> {
     csv::Reader::from_reader(outcome.file(name).as_bytes())
         .deserialize()
         .map(|row| {

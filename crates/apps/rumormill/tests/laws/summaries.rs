@@ -152,8 +152,6 @@ fn aggregates(row: &Row, runs: &[&RunEntry]) -> TestCaseResult {
         prop_assert_eq!(row.metrics.or_zero(metric), values(runs, metric).iter().sum::<f64>(), "{}", metric);
     }
 
-    let valid: Vec<_> = runs.iter().copied().filter(is_valid).collect();
-    let runs = if valid.is_empty() { runs } else { &valid };
     for metric in [
         metric::BANDWIDTH,
         metric::DELIVERED,
@@ -169,15 +167,17 @@ fn aggregates(row: &Row, runs: &[&RunEntry]) -> TestCaseResult {
         let [least, most] = [f64::min, f64::max].map(|pick| values.iter().copied().fold(values[0], pick));
         let is_right = match metric {
             _ if metric == metric::RECOVERY => is_close(reported, most),
-            // A percentile of merged samples lies between those of the parts.
-            _ if metric == metric::CONVERGENCE_P99 => (0.999 * least..=1.001 * most).contains(&reported),
-            _ => {
-                let spread = stddev.unwrap_or(f64::NAN);
-                is_close(reported, mean(&values))
-                    && (values.len() == 1 || is_close(spread, standard_deviation(&values)))
-            }
+            _ if metric == metric::DELIVERED => is_close(reported, mean(&values)),
+            // The law about samples has the exact values. Those of a union lie between those of its parts.
+            _ => (0.999 * least..=1.001 * most).contains(&reported),
         };
         prop_assert!(is_right, "{metric} is {reported} ± {stddev:?}, but the runs have {values:?}");
+        if values.len() > 1 && ![metric::RECOVERY, metric::CONVERGENCE_P99].contains(&metric) {
+            prop_assert!(
+                is_close(stddev.unwrap_or(f64::NAN), standard_deviation(&values)),
+                "{metric} ± {stddev:?}"
+            );
+        }
     }
     Ok(())
 }
@@ -203,9 +203,8 @@ fn has_fair_ratio(summary: &Summary, row: &Row) -> TestCaseResult {
     let reported = row.relative;
     prop_assert_eq!(reported.is_some(), peers.len() > 1 && is_comparable(row) && is_comparable(baseline));
     if let Some(reported) = reported {
-        let [ours, theirs] = [row, baseline].map(|row| values(&runs_of(summary, row), metric::BANDWIDTH));
-        let ratios: Vec<_> = ours.iter().zip(theirs).map(|(ours, theirs)| ours / theirs).collect();
-        prop_assert!(is_close(reported, mean(&ratios)), "{reported} for the ratios {ratios:?}");
+        let [ours, theirs] = [row, baseline].map(|row| row.metrics.or_zero(metric::BANDWIDTH));
+        prop_assert!(is_close(reported, ours / theirs), "{reported} for {ours} and {theirs}");
     }
     if row.variant == "full" && baseline.variant == "delta" && peers.len() == rows.len() {
         prop_assert_eq!(summary.headline.as_ref().map(|headline| headline.ratio), reported);

@@ -206,8 +206,9 @@ fn repetitions_keep_the_ratio_and_merge_their_histograms() {
         let read =
             |name: &str| fs::read_to_string(dir.path().join("all").join(name)).expect("the file exists");
         let out = dir.path().join("all");
-        let ratios: f64 = results(&out).chunks(2).map(|pair| bandwidth(&pair[0]) / bandwidth(&pair[1])).sum();
-        assert!(is_near(summary(&out).headline.expect("a headline").ratio, ratios / 3.0, 1e-9), "{command}");
+        let [full, delta] =
+            [0, 1].map(|first| results(&out)[first..].iter().step_by(2).map(bandwidth).sum::<f64>());
+        assert!(is_near(summary(&out).headline.expect("a headline").ratio, full / delta, 1e-9), "{command}");
         assert!(read("histograms/delta.convergence.hgrm").ends_with(" 300]\n"), "{command}");
     }
 }

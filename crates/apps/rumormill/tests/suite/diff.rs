@@ -127,7 +127,7 @@ fn run_heavier(dir: &Path, options: &str, out: &str) {
 
         let heavier = experiment.measure_with_origin(&registry, &mut NoProgress).expect("it runs");
         fs::write(file, serde_json::to_vec(&heavier).expect("plain data")).expect("writable");
-        for export in rumormill_report::run_files(&heavier) {
+        for export in rumormill_report::run_files(&heavier, &Default::default()) {
             fs::write(directory.join(export.name), export.content).expect("writable");
         }
     }
@@ -213,6 +213,10 @@ fn a_threshold_applies_to_each_variant() {
     result.discard(|metric| metric.base_name == metric::CONVERGENCE.base_name);
     fs::remove_file(file.with_file_name("histograms.hlog")).expect("it is saved");
     fs::write(file, serde_json::to_vec(&result).expect("plain data")).expect("writable");
+    let mut saved = summary(&dir.join("two"));
+    saved.rows[1].metrics = result.metrics;
+    fs::write(dir.join("two/summary.json"), serde_json::to_vec(&saved).expect("plain data"))
+        .expect("writable");
 
     let found = diff_json(dir, "two two --threshold convergence<=60s", 1);
     let checks = found["thresholds"][0]["checks"].items();

@@ -57,7 +57,7 @@ fn a_failed_peak_names_the_writer_of_a_large_value() {
 
     normalized_stdout(&mut command(dir.path(), "report out --plot slide.svg"), 0);
     let slide = fs::read_to_string(dir.path().join("slide.svg")).expect("it is saved");
-    for label in [">busiest node<", ">n5 peaks at ", ">bandwidth-max&lt;=20kB/s<"] {
+    for label in [">1 s peak<", ">n5 peaks at ", ">bandwidth-max&lt;=20kB/s<"] {
         assert!(slide.contains(label), "no {label} in {slide}");
     }
 }

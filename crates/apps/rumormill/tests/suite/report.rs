@@ -169,6 +169,7 @@ fn report_regenerates_the_files_of_a_run() {
     let rendered = [
         "metrics.prom",
         "report.html",
+        "histograms.csv",
         "runs.csv",
         "summary.csv",
         "summary.md",
@@ -177,7 +178,7 @@ fn report_regenerates_the_files_of_a_run() {
         "rumor.delivery.hgrm",
         "rumor.hlog",
     ];
-    let exports = ["events.csv", "histograms.hlog", "nodes.csv", "series.csv", "writes.csv"];
+    let exports = ["events.csv", "histograms.hlog", "nodes.csv", "samples.csv", "series.csv", "writes.csv"];
     for (directory, json, others) in
         [("r", "summary.json", &rendered[..]), ("r/rumor-r1", "result.json", &exports)]
     {

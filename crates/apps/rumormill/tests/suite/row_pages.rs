@@ -24,7 +24,7 @@ fn read(file: &Path) -> String {
 }
 
 /// The markup of the page with this ID, as the browser unpacks it.
-fn row_page(report: &str, id: &str) -> String {
+pub(crate) fn row_page(report: &str, id: &str) -> String {
     let (_, rest) =
         report.split_once(&format!(r#"<section class="row" id="{id}">"#)).expect("the link has a target");
     let (page, _) = rest.split_once("</section>").expect("it ends");
@@ -57,8 +57,10 @@ fn each_row_of_a_sweep_has_its_charts_and_its_peak() {
 
         let mut peaks = summary.runs_of(row).into_iter().filter_map(|run| run.evidence.peak);
         let peak = peaks.find(|peak| peak.bytes_per_second == row.number(metric::BANDWIDTH_MAX));
-        let label = format!("n{} peaks at", peak.expect("a run has the row's peak").node);
-        for part in [r#"data-chart="bandwidth""#, "partition of", "Outstanding deliveries", &label] {
+        let label = format!("comes from n{} at", peak.expect("a run has the row's peak").node);
+        for part in
+            [r#"data-chart="bandwidth""#, "partition of", "Outstanding deliveries", " peaks at ", &label]
+        {
             assert!(page.contains(part), "{id} lacks {part}");
         }
     }

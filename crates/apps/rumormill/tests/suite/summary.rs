@@ -169,6 +169,7 @@ fn runs_comparisons_and_sweeps_share_one_directory_layout() {
 
         let shared = [
             "histograms",
+            "histograms.csv",
             "metrics.prom",
             "report.html",
             "runs.csv",

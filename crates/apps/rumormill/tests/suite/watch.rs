@@ -10,7 +10,12 @@ use std::{
     time::Duration,
 };
 
-use crate::support::{command, run_directory};
+use rumormill_results::{Run, metric};
+
+use crate::{
+    measured::Measured,
+    support::{command, read_json, run_directory},
+};
 
 /// A running `--watch` command, which is killed when dropped.
 struct Page {
@@ -78,6 +83,28 @@ fn wait_for_page(arguments: &str, texts: &[&str]) {
 fn parallel_runs_have_a_track_per_variant() {
     let arguments = "compare --sync digest,delta --on sim -n 200 -d 8h --repetitions 1 --jobs 2 --watch";
     wait_for_page(arguments, &["<progress", "digest, seed 1</button>", "delta, seed 1</button>"]);
+}
+
+#[test]
+fn a_finished_variant_shows_what_it_measured() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    // The real nodes keep the page open long after the simulations have finished.
+    let page = Page::open(
+        dir.path(),
+        "run -n 3 -d 10m --rate 1 --sync digest,delta --on sim,local --clock real --jobs 1 --watch --out out",
+    );
+    let files = ["digest", "delta"].map(|name| dir.path().join(format!("out/{name}-on=sim-r1/result.json")));
+    while !files.iter().all(|file| file.exists()) {
+        page.get("/update");
+        thread::sleep(Duration::from_millis(50));
+    }
+
+    // One of the variants has moved on to its next run.
+    let bandwidths =
+        files.map(|file| metric::BANDWIDTH.unit.show(read_json::<Run>(&file).number(metric::BANDWIDTH)));
+    let html = page.get("/update");
+    assert!(html.contains(">finished run<"), "{html}");
+    assert!(bandwidths.iter().any(|bandwidth| html.contains(&format!(">{bandwidth}<"))), "{html}");
 }
 
 #[test]

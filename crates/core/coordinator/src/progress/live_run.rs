@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use rumormill_results::{FaultReport, Histogram, TimeSeries};
+use rumormill_results::{FaultReport, Histogram, Metrics, TimeSeries};
 use rumormill_scenario::Case;
 
 use crate::LiveStatus;
@@ -22,6 +22,8 @@ pub struct LiveRun {
     pub convergence: Histogram,
     /// The detection latency of the current measurement's crashes. Only a watched run records it.
     pub detection: Histogram,
+    /// The result, once the run has finished. Only a watched run records it.
+    pub measured: Option<Metrics>,
     /// Whether a measured phase has begun, which fixes the origin.
     pub(crate) has_measured: bool,
 }

@@ -5,6 +5,7 @@
 use rumormill_net::TrafficCounters;
 use rumormill_protocol::{IpVersion, MessageCategory, NodeId};
 use rumormill_results::{FaultReport, Metrics, Peak, Run, metric, units};
+use rumormill_scenario::{is_used, key};
 
 use crate::{
     CounterSnapshot, InterfaceCounter,
@@ -34,8 +35,12 @@ pub(super) fn finish(end: &End<'_>, run: &mut Run) {
     add_samples(traffic, run);
     // The exact mean replaces that of the one-second samples.
     let seconds = sending_seconds(traffic);
-    add_rates(&mut run.metrics, &total, seconds.iter().sum(), ip);
+    run.details.sending_node_seconds = seconds.iter().sum();
+    add_rates(&mut run.metrics, &total, run.details.sending_node_seconds, ip);
     add_busiest_nodes(run, &traffic.counters_by_node, &seconds, ip);
+    let evidence = &mut run.details.evidence;
+    evidence.is_busiest_node_seed = is_used(end.case, key::SEEDS.path)
+        && evidence.busiest_node.is_some_and(|node| end.case.plan().seeds.contains(&NodeId(node)));
 
     run.metrics.set(metric::BANDWIDTH_TOTAL, sent);
     run.metrics.set(metric::BANDWIDTH_CLUSTER, sent / traffic.seconds());

@@ -1,19 +1,20 @@
 //! Measures convergence latency and counts the outcomes of writes.
 
 mod due;
+mod listed;
 mod over_time;
 mod spread;
 
-use std::{cmp::Reverse, collections::BTreeMap, ops::Range};
+use std::{cmp::Reverse, collections::BTreeMap, ops::Range, time::Duration};
 
 use rumormill_protocol::{Dot, Key, NodeId, Observations, Time};
 use rumormill_results::{
     Anomaly, AnomalyKind, OutcomeCounts, Run, Value, WriteExample, WriteOutcome, metric,
 };
 
-use self::{due::DueDeliveries, spread::WriteSpread};
+use self::{due::DueDeliveries, listed::ListedWrites, spread::WriteSpread};
 use crate::{
-    collector::{Collector, End, Observation, write_sample::WriteSample},
+    collector::{Collector, End, Observation, even_sample::EvenSample},
     time::micros_between,
     truth::{GroundTruth, WriteCoverage},
 };
@@ -53,6 +54,7 @@ struct ConvergenceTotals {
     /// Missed deliveries to nodes that joined or restarted before the write.
     missed_by_new_nodes: u64,
     spread: WriteSpread,
+    listed: ListedWrites,
     /// The first writes that a live node was missing.
     missing: Vec<(Dot, Anomaly)>,
     /// The first undelivered write that some receiver never got.
@@ -67,7 +69,7 @@ struct ConvergenceTotals {
 struct ClockEffects {
     negative_latencies: u64,
     /// For writes that reached all nodes, the time from the write to its last arrival.
-    completions: WriteSample<Range<Time>>,
+    completions: EvenSample<Range<Time>>,
 }
 
 impl Collector for ConvergenceCollector {
@@ -77,7 +79,8 @@ impl Collector for ConvergenceCollector {
             && reach.counts()
         {
             if reach.awaits_inspection() {
-                self.totals.add_deliveries(reach, at, truth);
+                let latency = self.totals.add_deliveries(reach, at, truth);
+                self.totals.listed.add(reach, latency, None);
                 self.totals.due.add(reach, WriteOutcome::Delivered);
                 if self.last_finished.get(&reach.dot.writer).is_none_or(|last| last.dot < reach.dot) {
                     self.last_finished.insert(reach.dot.writer, Example::new(reach));
@@ -105,7 +108,8 @@ impl Collector for ConvergenceCollector {
             totals.add(reach, outcome, end.at, end.truth);
         });
         let mut forgotten = OutcomeCounts::default();
-        for (writer, outcomes) in writes.forgotten_outcomes(&receivers) {
+        let inspection = writes.forgotten_outcomes(&receivers);
+        for (writer, outcomes) in inspection.counts() {
             forgotten.merge(&outcomes);
             if outcomes.count(WriteOutcome::Undelivered) > 0 {
                 totals.last_found_missing =
@@ -113,6 +117,7 @@ impl Collector for ConvergenceCollector {
             }
         }
         totals.outcomes.merge(&forgotten);
+        run.recording.writes = totals.listed.finish(measured.start, |dot| inspection.outcome(dot));
 
         if end.reports.contains(Observations::WRITES) {
             let found_missing = forgotten.total() - forgotten.count(WriteOutcome::Delivered);
@@ -150,6 +155,7 @@ impl ConvergenceCollector {
             outcomes: OutcomeCounts::default(),
             missed_by_new_nodes: 0,
             spread: WriteSpread::new(truth),
+            listed: ListedWrites::default(),
             missing: Vec::new(),
             first_stuck: None,
             last_found_missing: None,
@@ -217,21 +223,28 @@ impl ConvergenceTotals {
         };
         if is_gone {
             self.spread.add_lost(reach.scheduled_at);
+            self.listed.add(reach, None, Some(outcome));
         } else {
-            self.add_deliveries(reach, now, truth);
+            let latency = self.add_deliveries(reach, now, truth);
+            self.listed.add(reach, latency, Some(outcome));
         }
     }
 
-    /// Adds the deliveries of a measured write. Outstanding ones are censored at `now`.
-    fn add_deliveries(&mut self, reach: &WriteCoverage<'_>, now: Time, truth: &GroundTruth) {
+    /// Adds the deliveries of a measured write, and returns its latency. Outstanding ones are censored at `now`.
+    fn add_deliveries(
+        &mut self,
+        reach: &WriteCoverage<'_>,
+        now: Time,
+        truth: &GroundTruth,
+    ) -> Option<Duration> {
         if truth.generations.transient_nodes().next().is_some() {
             let new = reach.others().filter(|(receiver, _)| receiver.is_new() && receiver.is_still_up());
             let due = new.filter(|(receiver, _)| receiver.up.start <= reach.scheduled_at);
             self.missed_by_new_nodes += due.filter(|(_, received_at)| received_at.is_none()).count() as u64;
         }
 
-        self.spread.add(reach, now);
         self.add_anomaly(reach, truth.measured.start);
+        self.spread.add(reach, now)
     }
 
     /// Keeps a write if it is among the first missing ones. The measured phase began at `start`.

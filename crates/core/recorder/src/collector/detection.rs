@@ -88,6 +88,7 @@ impl Collector for DetectionCollector {
         let outages = self.failures.totals(end.at, end.truth);
         run.metrics.set(metric::FAILURES, outages.timed);
         run.details.outages.clone_from(&outages.outcomes);
+        outages.latencies.report(run);
         if end.truth.has_partial_views {
             return;
         }
@@ -96,7 +97,6 @@ impl Collector for DetectionCollector {
         run.details.observed_node_seconds = node_seconds.iter().sum::<f64>().round() as u64;
         run.metrics.set(metric::FALSE_SUSPICIONS, end.truth.false_suspicions.counted());
 
-        outages.latencies.report(run);
         outages.by_zone.report(metric::DETECTION_PER_OBSERVER, run);
         if !end.is_cut_off {
             run.metrics.set(metric::UNDETECTED, outages.outcomes.count(OutageOutcome::Undetected));

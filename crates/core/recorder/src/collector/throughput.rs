@@ -17,7 +17,7 @@ use self::{
 };
 use crate::{
     TimedSnapshot,
-    collector::{Collector, End, Observation, write_sample::WriteSample},
+    collector::{Collector, End, Observation, even_sample::EvenSample},
     truth::{GroundTruth, WriteCoverage, WriteRequest},
 };
 
@@ -67,8 +67,8 @@ struct ThroughputTotals {
     /// Includes the warm-up.
     outstanding: Outstanding,
     /// The times until half of the receivers had a write, and until all had it. They include the warm-up.
-    median_latencies: WriteSample<WriteLatency>,
-    last_latencies: WriteSample<WriteLatency>,
+    median_latencies: EvenSample<WriteLatency>,
+    last_latencies: EvenSample<WriteLatency>,
 }
 
 impl Collector for ThroughputCollector {
@@ -241,7 +241,7 @@ fn count_within(times: &[Time], period: &Range<Time>) -> u64 {
 
 /// Samples a write's latency, unless it arrived during the warm-up, when arrival times aren't recorded.
 fn add_latency(
-    sample: &mut WriteSample<WriteLatency>,
+    sample: &mut EvenSample<WriteLatency>,
     reach: &WriteCoverage<'_>,
     at: Time,
     measured: &Range<Time>,

@@ -12,6 +12,10 @@ use crate::{CounterSnapshot, TimedSnapshot, truth::GroundTruth};
 
 const SECOND: Duration = Duration::from_secs(1);
 
+/// Parts of seconds are joined into one sample while they cover less uptime than this, so that a node has about as
+/// many samples as it was up for seconds.
+const MAX_SAMPLE_SECONDS: f64 = 1.5;
+
 /// In a longer phase, consecutive seconds share a peak.
 const MAX_PEAKS: u64 = 32_768;
 
@@ -126,7 +130,7 @@ impl Meter {
             midpoint: self.midpoint,
             parts: self.parts,
             applied_writes: applied - self.applied_writes.start,
-            sent_per_second: self.samples.histogram,
+            sent_per_second: self.samples.histogram(),
             peaks: self.samples.peaks,
             ..Traffic::between(case, truth, self.before, after)
         }
@@ -137,6 +141,10 @@ impl Meter {
 ///
 /// The samples add up to the bytes between the first and the last reading. If a late reading has more than a link can
 /// carry in a second, the rest belongs to the next one.
+///
+/// A sample stands for one second of uptime. A node that starts or stops is up for only part of a second, and one
+/// that has left keeps answering for a few more. As samples of their own, those would drag the distribution below the
+/// mean bandwidth, so they join the node's neighboring sample.
 #[derive(Debug)]
 pub(super) struct BandwidthSamples {
     phase: Range<Time>,
@@ -146,8 +154,18 @@ pub(super) struct BandwidthSamples {
     sent_wire_bytes: Vec<u64>,
     /// See [`uplink_limits`].
     limits: Vec<u64>,
+    /// Each node's latest sample, which isn't in the histogram yet because it may still grow.
+    latest: Vec<Option<Sample>>,
+    /// The most that any node has sent in one second so far.
+    highest_bytes: u64,
     histogram: Histogram,
     peaks: Vec<Peak>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Sample {
+    bytes: u64,
+    live_seconds: f64,
 }
 
 impl BandwidthSamples {
@@ -156,6 +174,8 @@ impl BandwidthSamples {
         Self {
             since: phase.start,
             phase,
+            latest: vec![None; sent_wire_bytes.len()],
+            highest_bytes: 0,
             sent_wire_bytes,
             limits,
             histogram: Histogram::default(),
@@ -169,15 +189,15 @@ impl BandwidthSamples {
 
     /// Records a sample for each node that was up during the current second, according to `live_seconds`.
     pub(super) fn sample_bandwidth(&mut self, sent_wire_bytes: &[u64], live_seconds: &[f64]) {
-        let limit = |node: usize| self.limits.get(node).copied().unwrap_or(u64::MAX);
         let mut busiest: Option<(usize, u64)> = None;
-        let readings = self.sent_wire_bytes.iter_mut().zip(sent_wire_bytes).zip(live_seconds);
-        for (node, ((before, &now), &live)) in readings.enumerate() {
-            let bytes = now.saturating_sub(*before).min(limit(node));
-            *before += bytes;
+        for (node, (&now, &live)) in
+            sent_wire_bytes.iter().zip(live_seconds).take(self.latest.len()).enumerate()
+        {
+            let bytes = now.saturating_sub(self.sent_wire_bytes[node]).min(self.limit(node));
+            self.sent_wire_bytes[node] += bytes;
             // A leaving node already counts as down while it sends its last messages.
             if live > 0.0 || bytes > 0 {
-                self.histogram.record_value(bytes);
+                self.add(node, Sample { bytes, live_seconds: live });
                 if busiest.is_none_or(|(_, most)| bytes > most) {
                     busiest = Some((node, bytes));
                 }
@@ -187,10 +207,41 @@ impl BandwidthSamples {
         if let Some((node, bytes)) = busiest {
             let at_seconds = (self.current_second().end.min(self.phase.end) - self.phase.start).as_secs_f64();
             // A peak matches the histogram's maximum, unless that would round it above the link's rate.
-            let bytes_per_second = self.histogram.rounded(bytes).min(limit(node)) as f64;
+            let bytes_per_second = self.histogram.rounded(bytes).min(self.limit(node)) as f64;
             self.add_peak(Peak { node: node as u32, bytes_per_second, at_seconds });
         }
         self.since += SECOND;
+    }
+
+    fn limit(&self, node: usize) -> u64 {
+        self.limits.get(node).copied().unwrap_or(u64::MAX)
+    }
+
+    fn add(&mut self, node: usize, next: Sample) {
+        self.highest_bytes = self.highest_bytes.max(next.bytes);
+        let Some(earlier) = self.latest[node].replace(next) else { return };
+
+        let joined = Sample {
+            bytes: earlier.bytes + next.bytes,
+            live_seconds: earlier.live_seconds + next.live_seconds,
+        };
+        // The maximum must remain what some node really sent in one second.
+        if joined.live_seconds < MAX_SAMPLE_SECONDS
+            && joined.bytes <= self.highest_bytes.min(self.limit(node))
+        {
+            self.latest[node] = Some(joined);
+        } else {
+            self.histogram.record_value(earlier.bytes);
+        }
+    }
+
+    /// All samples so far.
+    fn histogram(&self) -> Histogram {
+        let mut histogram = self.histogram.clone();
+        for sample in self.latest.iter().flatten() {
+            histogram.record_value(sample.bytes);
+        }
+        histogram
     }
 
     fn add_peak(&mut self, peak: Peak) {
@@ -211,7 +262,17 @@ mod tests {
             BandwidthSamples::new(Time::ZERO..Time::ZERO + 2 * SECOND, vec![100; 3], Vec::new());
         samples.sample_bandwidth(&[400, 100, 150], &[1.0, 1.0, 0.5]);
         samples.sample_bandwidth(&[500, 100, 150], &[1.0, 1.0, 0.0]);
-        assert_eq!(samples.histogram.entries(), [(0, 2), (50, 1), (100, 1), (300, 1)]);
+        assert_eq!(samples.histogram().entries(), [(0, 2), (50, 1), (100, 1), (300, 1)]);
+    }
+
+    #[test]
+    fn parts_of_a_second_join_their_neighbor_unless_that_would_raise_the_maximum() {
+        let mut samples = BandwidthSamples::new(Time::ZERO..Time::ZERO + 3 * SECOND, vec![0; 3], Vec::new());
+        // The first node and the second go down, and the third starts.
+        samples.sample_bandwidth(&[900, 100, 20], &[1.0, 1.0, 0.2]);
+        samples.sample_bandwidth(&[1_200, 130, 120], &[0.3, 0.3, 1.0]);
+        samples.sample_bandwidth(&[1_200, 135, 220], &[0.0, 0.0, 1.0]);
+        assert_eq!(samples.histogram().entries(), [(100, 1), (120, 1), (135, 1), (300, 1), (900, 1)]);
     }
 
     #[test]
@@ -219,7 +280,7 @@ mod tests {
         let mut samples = BandwidthSamples::new(Time::ZERO..Time::ZERO + 2 * SECOND, vec![0], vec![1_000]);
         samples.sample_bandwidth(&[1_030], &[1.0]);
         samples.sample_bandwidth(&[2_000], &[1.0]);
-        assert_eq!(samples.histogram.entries(), [(1_000, 2)]);
+        assert_eq!(samples.histogram().entries(), [(1_000, 2)]);
     }
 
     #[test]

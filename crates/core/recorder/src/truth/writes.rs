@@ -17,7 +17,7 @@ use rumormill_protocol::{Dot, Key, NodeId, NodeSet, RejectReason, Time, is_multi
 use rumormill_results::{OutcomeCounts, WriteOutcome};
 
 use super::receivers::Receivers;
-use forgotten::ForgottenWrites;
+use forgotten::{ForgottenOutcomes, ForgottenWrites};
 pub(crate) use reach::WriteCoverage;
 use spread::Spread;
 
@@ -422,15 +422,11 @@ impl Writes {
             && !self.open.contains_key(&dot)
     }
 
-    /// The outcomes of each writer's forgotten writes that [awaited the inspection](WriteCoverage::awaits_inspection).
-    pub(crate) fn forgotten_outcomes(
-        &self,
-        receivers: &Receivers,
-    ) -> Vec<(NodeId, OutcomeCounts<WriteOutcome>)> {
+    /// The outcomes of the forgotten writes that [awaited the inspection](WriteCoverage::awaits_inspection).
+    pub(crate) fn forgotten_outcomes(&self, receivers: &Receivers) -> ForgottenOutcomes<'_> {
         let has_survivor = receivers.all().iter().any(|receiver| receivers.is_always_up(receiver.node));
-        let mut by_writer = Vec::new();
+        let mut outcomes = ForgottenOutcomes::default();
         for (&writer, writes) in &self.forgotten {
-            let mut outcomes = OutcomeCounts::default();
             // The outcome of a write that no live node stores. It isn't lost if its writer never went down.
             let if_gone = if receivers.is_always_up(writer) {
                 WriteOutcome::Undelivered
@@ -447,20 +443,14 @@ impl Writes {
                 // store them. If none does, that only matters if the writer returned before they expired.
                 let mut starts = receivers.generations(writer).map(|generation| generation.up.start);
                 let is_back_in_time = starts.any(|at| (leave.at..leave.expires_at).contains(&at));
-                let expiring = writes.count_stored(0..=leave.last_counter);
-                outcomes.add(WriteOutcome::Delivered, expiring.by_all + expiring.by_some);
-                outcomes
-                    .add(if is_back_in_time { if_gone } else { WriteOutcome::Delivered }, expiring.by_none);
+                let if_expired = if is_back_in_time { if_gone } else { WriteOutcome::Delivered };
+                outcomes.add(writer, writes, 0..=leave.last_counter, WriteOutcome::Delivered, if_expired);
             }
 
-            let stored =
-                writes.count_stored(leave.map_or(0, |leave| leave.last_counter.saturating_add(1))..=u64::MAX);
-            outcomes.add(WriteOutcome::Delivered, stored.by_all);
-            outcomes.add(WriteOutcome::Undelivered, stored.by_some);
-            outcomes.add(if_gone, stored.by_none);
-            by_writer.push((writer, outcomes));
+            let kept = leave.map_or(0, |leave| leave.last_counter.saturating_add(1))..=u64::MAX;
+            outcomes.add(writer, writes, kept, WriteOutcome::Undelivered, if_gone);
         }
-        by_writer
+        outcomes
     }
 
     /// Whether every counted write was issued and has reached all live nodes.

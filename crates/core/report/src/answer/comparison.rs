@@ -5,16 +5,13 @@ use std::cmp::Ordering;
 use itertools::Itertools;
 use rumormill_results::{
     Metric, Parameter, Row, Summary, metric,
-    significance::{MIN_RUNS, Outcome, RowTests, TOLERANCE},
+    significance::{MIN_RUNS, RowTests, TOLERANCE},
 };
 
 use super::{Change, Figure, Finding, event};
 
 /// A contrast has a sentence for each variant.
 const MAX_CONTRASTED_VARIANTS: usize = 2;
-
-/// Cross-zone traffic takes the place of the mean if it changes by this many times the factor of all traffic.
-const CROSS_ZONE_FACTOR: f64 = 2.0;
 
 /// The changes of one metric, with one per variant if a parameter is contrasted.
 pub type Claim<'a> = Vec<Change<'a>>;
@@ -100,11 +97,12 @@ fn along<'a>(
     });
     let (end, claims) = candidates.max_by(|left, right| by_weight(&left.1.concat(), &right.1.concat()))?;
 
-    // A trend must not end early because of noise, nor hide a peak or a dip on the way.
+    // A trend must not end early because of noise, and every point must follow it, including those after its end.
     let ends_in_noise = end + 1 < ends.len() && !claims.concat().iter().any(Change::differs);
-    let strays = claims.iter().flat_map(|claim| claim.iter().enumerate()).any(|(index, change)| {
-        change.outcome != Outcome::Unknown && !ends[..end].iter().all(|point| change.spans(point[index]))
-    });
+    let strays = claims
+        .iter()
+        .flat_map(|claim| claim.iter().enumerate())
+        .any(|(index, change)| !change.is_followed_by(points.iter().map(|point| point[index])));
     let is_fair = !axis.is_numeric() || !ends_in_noise && !strays;
     is_fair.then(|| Finding::Contrast { axis: Some(axis.clone()), claims })
 }
@@ -137,15 +135,14 @@ fn claims<'a>(
 }
 
 fn traffic<'a>(summary: &Summary, about: impl Fn(Metric) -> Option<Claim<'a>>) -> Option<Claim<'a>> {
-    // Cross-zone traffic is a total, so it grows with the cluster even if the mean doesn't.
-    let cross_zone = about(metric::BANDWIDTH_CROSS_ZONE).filter(|own| {
-        about(metric::BANDWIDTH_CLUSTER).is_some_and(|all| factor(own) >= CROSS_ZONE_FACTOR * factor(&all))
-    });
-    let mut claim =
-        cross_zone.or_else(|| about(summary.ratio_metric.metric())).or_else(|| about(metric::BANDWIDTH))?;
+    let mut claim = about(summary.ratio_metric.metric()).or_else(|| about(metric::BANDWIDTH))?;
+    if claim[0].metric() != metric::BANDWIDTH {
+        return Some(claim);
+    }
 
+    // The mean doesn't describe a cluster with a hub.
     for (change, busiest) in claim.iter_mut().zip(about(metric::BANDWIDTH_NODE_MAX).unwrap_or_default()) {
-        if summary.has_hub(busiest.from.row) || summary.has_hub(busiest.to.row) {
+        if summary.hub(busiest.from.row).or(summary.hub(busiest.to.row)).is_some() {
             *change = busiest;
         }
     }

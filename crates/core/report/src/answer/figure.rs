@@ -81,11 +81,23 @@ impl<'a> Change<'a> {
         if from == to { 1.0 } else { from.max(to) / from.min(to) }
     }
 
-    /// Whether another row's value lies between the two, give or take the tolerance.
-    pub(super) fn spans(&self, row: &Row) -> bool {
+    /// Whether all rows along a parameter bear out what the outcome claims, give or take the tolerance. Each must lie
+    /// between the two values, and a rise or a fall must never turn back.
+    pub(super) fn is_followed_by(&self, rows: impl Iterator<Item = &'a Row>) -> bool {
         let [from, to] = [self.from.value.number, self.to.value.number];
-        let span = from.min(to) * (1.0 - TOLERANCE)..=from.max(to) * (1.0 + TOLERANCE);
-        span.contains(&row.metrics.or_zero(self.metric()))
+        let mut lowest = from.min(to);
+        let mut highest = from.max(to);
+        for value in rows.map(|row| row.metrics.or_zero(self.metric())) {
+            let is_between = (lowest * (1.0 - TOLERANCE)..=highest * (1.0 + TOLERANCE)).contains(&value);
+            match self.outcome {
+                Outcome::Unknown => {}
+                _ if !is_between => return false,
+                Outcome::Equal => {}
+                Outcome::Differs if self.is_rise() => lowest = lowest.max(value),
+                Outcome::Differs => highest = highest.min(value),
+            }
+        }
+        true
     }
 
     pub(super) const fn reversed(self) -> Self {

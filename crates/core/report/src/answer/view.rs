@@ -1,7 +1,7 @@
 //! What to show for an answer: the main chart, and the order of the metrics.
 
 use itertools::Itertools;
-use rumormill_results::{Metric, Parameter, RatioMetric, Summary, SummaryKind, Threshold, metric};
+use rumormill_results::{Metric, Parameter, Summary, SummaryKind, Threshold, metric};
 
 use super::{Answer, Change, Finding, comparison, event};
 use crate::MAIN_HISTOGRAMS;
@@ -13,7 +13,7 @@ pub(crate) enum View {
     Steps,
     /// A table, for a diff or for more rows than any chart can hold.
     Table,
-    /// Bandwidth against a latency, with a mark per setting.
+    /// The cost against a latency, with a mark per setting.
     TradeOff([Metric; 2]),
     /// The metrics over a numeric parameter.
     Curves(Parameter),
@@ -37,7 +37,7 @@ impl Answer<'_> {
             || parameters.len() > 1
                 && parameters.iter().all(|axis| axis.is_node_setting() && axis.is_numeric());
         if is_search && let Some(latency) = self.traded_latency() {
-            return View::TradeOff([metric::BANDWIDTH, latency]);
+            return View::TradeOff([summary.ratio_metric.metric(), latency]);
         }
 
         match (Parameter::axis(&parameters), summary.only_choice()) {
@@ -80,7 +80,7 @@ impl Answer<'_> {
     pub(crate) fn leading_metrics(&self) -> Vec<Metric> {
         let mut metrics = self.named_metrics();
         metrics.extend(self.limited_metrics());
-        metrics.extend(self.hub.map(|hub| hub.metric));
+        metrics.extend(self.hub.and(Some(metric::BANDWIDTH_NODE_MAX)));
         metrics.extend(event::metric(self.summary));
         self.measured(metrics)
     }
@@ -96,11 +96,9 @@ impl Answer<'_> {
         let summary = self.summary;
         let mut metrics = self.named_metrics();
         metrics.extend(event::metric(summary));
-        if summary.ratio_metric == RatioMetric::CatchUpBytes {
-            metrics.push(metric::CATCH_UP_BYTES);
-        }
+        metrics.push(summary.ratio_metric.metric());
         metrics.extend(MAIN_HISTOGRAMS);
-        metrics.extend(self.hub.map(|hub| hub.metric));
+        metrics.extend(self.hub.and(Some(metric::BANDWIDTH_NODE_MAX)));
         metrics.extend(self.limited_metrics());
         if summary.rows.len() > 1 {
             metrics.extend(self.troubles.iter().map(|trouble| trouble.metric));

@@ -1,6 +1,7 @@
 //! The sentences of an answer. Each one names its own subject, so that they can follow each other in any order.
 
 mod comparison;
+mod hubs;
 mod load;
 mod phrases;
 mod problems;
@@ -9,11 +10,9 @@ mod single;
 mod thresholds;
 
 use itertools::Itertools;
-use rumormill_results::{
-    Conditions, Parameter, Status, Summary, SummaryKind, Unit, metric, text::list, units::time,
-};
+use rumormill_results::{Conditions, Parameter, Status, Summary, SummaryKind, Unit, text::list, units::time};
 
-use self::phrases::{amount, subject};
+use self::phrases::{amount, cost_scope};
 use super::{Answer, Change, Figure, Finding};
 use crate::format::cluster_sizes;
 
@@ -36,7 +35,7 @@ impl Answer<'_> {
         }
         sentences.extend(self.missing_snapshot());
         sentences.extend(self.idle_end());
-        sentences.extend(self.hidden_hub());
+        sentences.extend(self.named_hub());
         // A ratio leaves out the rows whose traffic is distorted.
         if self.is_about_bandwidth() && !matches!(self.finding, Finding::Ratio(_)) {
             sentences.extend(problems::distorted_traffic(summary));
@@ -67,19 +66,6 @@ impl Answer<'_> {
             Finding::Contrast { axis: Some(axis), claims } => comparison::parameter(summary, axis, claims),
             Finding::Range(changes) => comparison::range(summary, changes),
         })
-    }
-
-    /// The hub that the finding's mean bandwidth would hide.
-    fn hidden_hub(&self) -> Option<String> {
-        let named = self.named_metrics();
-        let hub =
-            self.hub.filter(|hub| named.contains(&metric::BANDWIDTH) && !named.contains(&hub.metric))?;
-        let whose = if self.summary.rows.len() > 1 {
-            format!(" of {}", subject(self.summary, hub.row))
-        } else {
-            String::new()
-        };
-        Some(format!("The busiest node{whose} sends {}", amount(&hub)))
     }
 
     /// What a trace leaves out of a ratio of traffic.
@@ -124,7 +110,8 @@ impl Answer<'_> {
 /// Names the runner-up unless the runs show that it sends more.
 fn best_setting(summary: &Summary, best: &Figure<'_>, next: Option<&Change<'_>>) -> String {
     let name = |own: &Figure<'_>| {
-        format!("{}, at {}", summary.row_label(own.row, &summary.parameters()), amount(own))
+        let scope = cost_scope(summary.ratio_metric);
+        format!("{}, at {}{scope}", summary.row_label(own.row, &summary.parameters()), amount(own))
     };
     let next = next.filter(|next| !next.differs()).map(|next| format!(". The next is {}", name(&next.to)));
     format!("Cheapest passing setting: {}{}", name(best), next.unwrap_or_default())

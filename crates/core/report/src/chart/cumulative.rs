@@ -1,11 +1,12 @@
-//! Cumulative views of histograms: how a write spreads, and percentiles.
+//! Cumulative views of histograms: how a write spreads, percentiles and CDFs.
 
-use rumormill_results::{Metric, Report, Statistic, Unit, metric, text::list, units};
+use rumormill_results::{CensoredHistogram, Metric, Report, Statistic, Unit, metric, text::list, units};
 
 use super::{
-    Axis, Chart, Drawing,
+    Axis, Chart, Drawing, colors,
     lines::{Line, LineChart, Mark},
     scoreboard::entries,
+    style::DASH_PATTERNS,
 };
 use crate::{distribution::shared_scale, scale::Scale};
 
@@ -17,6 +18,12 @@ const COINCIDENT_FRACTION: f64 = 0.02;
 const MAX_LABELED_CURVES: usize = 2;
 /// The percentile axis ends at 99.99%.
 const NINES: f64 = 4.0;
+/// The number of markers on each curve of a CDF.
+const CDF_MARKERS: usize = 3;
+/// The labels that fit below a CDF.
+const MAX_CDF_TICKS: usize = 5;
+/// A CDF omits the steps that are smaller than this fraction of both axes.
+const CDF_RESOLUTION: f64 = 0.002;
 
 fn positions() -> impl Iterator<Item = f64> {
     (0..=SEGMENTS).map(|step| f64::from(step) / f64::from(SEGMENTS))
@@ -80,7 +87,7 @@ pub(crate) fn percentiles<'a>(report: &Report, metric: Metric) -> Drawing<'a> {
     let mut histograms = Vec::new();
     let mut lines = Vec::new();
     for entry in entries(report) {
-        let Some(histogram) = entry.histogram(metric) else { continue };
+        let Some(histogram) = entry.samples(metric).map(CensoredHistogram::at_least) else { continue };
         // Stop at the highest percentile that the sample count supports.
         let last = 1.0 - 1.0 / histogram.count() as f64;
         let fractions =
@@ -101,7 +108,89 @@ pub(crate) fn percentiles<'a>(report: &Report, metric: Metric) -> Drawing<'a> {
     }
 
     let chart = Chart::new("percentiles", metric.description, "");
-    let y = Axis::new("", metric.unit, shared_scale(metric, &histograms));
+    let y = Axis::new("", metric.unit, shared_scale(metric, &Vec::from_iter(&histograms)));
     LineChart { chart, x: Axis::new("percentile", Unit::Fraction, nines), y, lines, guides: Vec::new() }
         .drawing()
+}
+
+/// The cumulative distribution of every row. Each has its own dashes and markers, which tell them apart in gray.
+pub(super) fn cdf<'a>(report: &Report, metric: Metric) -> Drawing<'a> {
+    let mut entries = entries(report);
+    entries.retain(|entry| entry.samples(metric).is_some());
+    let observed: Vec<_> = entries.iter().filter_map(|entry| entry.histogram(metric)).collect();
+    let lowest = observed.iter().map(|histogram| histogram.quantile(0.0)).min().unwrap_or(0);
+    let scale = match shared_scale(metric, &observed) {
+        // Detection latencies all start near the suspicion timeout, and would crowd one end of the axis.
+        Scale::Linear(_, high) => {
+            Scale::Linear(0.95 * lowest as f64 / metric.histogram_scale(), high).rounded()
+        }
+        logarithmic => logarithmic,
+    };
+
+    // The rows of a sweep share their variant's color in other charts.
+    let names =
+        entries.iter().map(|entry| if report.summary.is_sweep() { &entry.name } else { &entry.row.variant });
+    let colors = colors(names.map(String::as_str));
+
+    let mut lines = Vec::new();
+    let mut has_missing = false;
+    for (index, (entry, color)) in entries.iter().zip(colors).enumerate() {
+        let Some(samples) = entry.samples(metric) else { continue };
+        // The logs of earlier methods lack the censored samples, but their rows count them.
+        let total = samples.counts().total().max(entry.row.samples.of(metric).unwrap_or(0));
+        has_missing |= total > samples.count();
+
+        // The markers of different rows are staggered, so that curves which coincide all stay visible.
+        let offset = (index as f64 + 0.5) / entries.len() as f64;
+        let marks = (0..CDF_MARKERS).map(|number| {
+            let fraction = (number as f64 + offset) / CDF_MARKERS as f64;
+            let x = samples.observed.quantile(fraction) as f64 / metric.histogram_scale();
+            let y = fraction * samples.count() as f64 / total as f64;
+            Mark { x: x.into(), y: y.into(), tooltip: entry.name.clone(), ..Mark::default() }
+        });
+        lines.push(Line {
+            path: steps(metric, samples, total, scale),
+            style: DASH_PATTERNS[index % DASH_PATTERNS.len()],
+            ..Line::through(entry.name.clone(), color, marks.collect())
+        });
+    }
+
+    let [quantity, events, missing] = match metric {
+        metric::CONVERGENCE => [metric.description, "writes", "Unfinished writes"],
+        metric::DETECTION => [metric.description, "crashes", "Undetected crashes"],
+        _ => ["Bandwidth sent per node", "node-seconds", "Missing samples"],
+    };
+    let mut chart = Chart::new("cdf", "", "");
+    if has_missing {
+        chart.captions.push(format!("{missing} keep a curve below 100%."));
+    }
+    let mut x = Axis::new(quantity, metric.unit, scale);
+    // A column has no room for all labels, and an irregular choice of them would disguise a logarithmic axis.
+    let is_decade = |tick: f64| (tick.log10() - tick.log10().round()).abs() < 1e-6;
+    if matches!(scale, Scale::Log(..)) && x.ticks.len() > MAX_CDF_TICKS {
+        x.ticks.retain(|&(tick, _)| is_decade(tick));
+    }
+    let y = Axis::new(&format!("Fraction of {events} (CDF)"), Unit::Fraction, Scale::Linear(0.0, 1.0));
+    LineChart { chart, x, y, lines, guides: Vec::new() }.drawing()
+}
+
+/// The staircase of the observed samples, as a fraction of `total`, from one end of the axis to the other.
+fn steps(metric: Metric, samples: &CensoredHistogram, total: u64, scale: Scale) -> Vec<(f64, f64)> {
+    let mut corner = (scale.value(0.0), 0.0);
+    let mut path = vec![corner];
+    let mut count = 0;
+    for (value, in_bucket) in samples.observed.entries() {
+        let x = value as f64 / metric.histogram_scale();
+        let before = count as f64 / total as f64;
+        count += in_bucket;
+        let after = count as f64 / total as f64;
+
+        let distance = (scale.position(x) - scale.position(corner.0)).max(after - corner.1);
+        if distance >= CDF_RESOLUTION || count == samples.count() {
+            corner = (x, after);
+            path.extend([(x, before), corner]);
+        }
+    }
+    path.push((scale.value(1.0), corner.1));
+    path
 }

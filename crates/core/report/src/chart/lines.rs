@@ -4,7 +4,7 @@ use itertools::Itertools;
 use rumormill_results::{Metric, Summary, Value};
 
 use super::{
-    Axis, Chart, Drawing, Size, color,
+    Axis, Chart, Drawing, LegendEntry, Size, color,
     svg::{Anchor, BOLD, Position, Svg, text_width},
 };
 use crate::link::RowLink;
@@ -62,7 +62,7 @@ pub(super) struct Guide {
     pub(super) class: &'static str,
     pub(super) from: (f64, f64),
     pub(super) to: (f64, f64),
-    /// Shown near `to`.
+    /// Shown as near `to` as there is room.
     pub(super) label: String,
 }
 
@@ -132,14 +132,17 @@ impl LineChart {
     fn draw(&self, size: Size) -> Chart {
         let mut chart = self.chart.clone();
         let named = self.lines.iter().filter(|line| !line.name.is_empty());
-        chart.legend = named.map(|line| (line.color, line.name.clone())).unique().collect_vec();
+        chart.legend = named
+            .map(|line| LegendEntry { color: line.color, style: line.style, name: line.name.clone() })
+            .unique()
+            .collect_vec();
         if chart.legend.len() == 1 {
             chart.legend.clear();
         }
 
         // Lines that reach the right edge can be named there.
         let name_width =
-            chart.legend.iter().map(|(_, name)| text_width(name) * BOLD + 8.0).fold(0.0, f64::max);
+            chart.legend.iter().map(|entry| text_width(&entry.name) * BOLD + 8.0).fold(0.0, f64::max);
         let has_names = chart.kind == "lines"
             && (1.0..MAX_NAME_FRACTION * size.width).contains(&name_width)
             && LABEL_HEIGHT * (self.lines.len() + 5) as f64 <= size.height;
@@ -219,8 +222,23 @@ impl<'a> Frame<'a> {
             self.label(class, self.place((mark.x.number, mark.y.number)), side, &mark.label);
         }
         for guide in &chart.guides {
-            self.label("tick", self.place(guide.to), 1.0, &guide.label);
+            self.label_guide(guide);
         }
+    }
+
+    /// A threshold's label moves along its line until it finds room, and later labels keep off that line.
+    fn label_guide(&mut self, guide: &Guide) {
+        let [from, to] = [guide.from, guide.to].map(|end| self.place(end));
+        if guide.class != "fault" {
+            self.label("tick", to, 1.0, &guide.label);
+            return;
+        }
+
+        let mut places = (0..=10).map(|tenths| (to.0 + (from.0 - to.0) * f64::from(tenths) / 10.0, to.1));
+        if !places.any(|place| self.label("tick", place, 1.0, &guide.label)) {
+            self.svg.text("tick", Anchor::Start, (self.left + 4.0, to.1 - 5.0), &guide.label);
+        }
+        self.taken.push((to, f64::INFINITY));
     }
 
     fn draw_mark(&mut self, mark: &Mark, number: usize) {
@@ -248,8 +266,9 @@ impl<'a> Frame<'a> {
         self.taken.push(((x, y), 4.0));
     }
 
-    /// Writes a label at the first free place around a point, starting on the left (-1) or the right (1).
-    fn label(&mut self, class: &str, (x, y): Position, first_side: f64, text: &str) {
+    /// Writes a label at the first free place around a point, starting on the left (-1) or the right (1). Returns
+    /// whether it did.
+    fn label(&mut self, class: &str, (x, y): Position, first_side: f64, text: &str) -> bool {
         let half_width = text_width(text) / 2.0;
         let is_free = |&(x, y): &Position| {
             (self.left + half_width..self.right - half_width + 6.0).contains(&x)
@@ -264,10 +283,10 @@ impl<'a> Frame<'a> {
         let mut places = [[-9.0, 9.0], [-15.0, 16.0], [22.0, 27.0]].into_iter().flat_map(|offsets| {
             sides.into_iter().flat_map(move |at| offsets.map(|down| (at, y + down * (at - x).signum())))
         });
-        if let Some((x, y)) = places.find(is_free).filter(|_| !text.is_empty()) {
-            self.svg.text(class, Anchor::Middle, (x, y + 4.0), text);
-            self.taken.push(((x, y), half_width + 6.0));
-        }
+        let Some((x, y)) = places.find(is_free).filter(|_| !text.is_empty()) else { return false };
+        self.svg.text(class, Anchor::Middle, (x, y + 4.0), text);
+        self.taken.push(((x, y), half_width + 6.0));
+        true
     }
 
     /// Names each line at its end, shifting names that would overlap.

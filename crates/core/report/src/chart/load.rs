@@ -1,6 +1,6 @@
 //! Load test charts: sustained rate vs. a swept parameter, and throughput and latency vs. offered rate.
 
-use rumormill_results::{Metric, Parameter, Row, Summary, Unit, Value, metric};
+use rumormill_results::{Metric, Parameter, Row, Summary, Unit, metric};
 
 use super::{
     Axis, Chart, Drawing,
@@ -26,7 +26,7 @@ pub(crate) fn sustained_chart(summary: &Summary) -> Option<Drawing<'static>> {
 
     let link = row_links(summary);
     let lines = lines(summary.load_tests().iter().filter(|test| test.is_conclusive()).filter_map(|test| {
-        let value = Value { is_lower_bound: test.is_lower_bound(), ..Value::exact(test.sustained) };
+        let value = test.value(metric::SUSTAINED)?;
         let mark = Mark::new(&test.name(), axis.position(&test.point)?, metric::SUSTAINED, value);
         let row = summary.reported_step(test)?;
         Some((summary.row_label(row, &others), vec![Mark { link: link(row), ..mark }]))
@@ -63,7 +63,7 @@ fn linked_step_charts(summary: &Summary, link: &dyn Fn(&Row) -> Option<RowLink>)
     });
     throughput.chart.captions.push("On the dotted diagonal, every offered write is delivered.".to_owned());
 
-    let chart = Chart::of("load-latency", metric::CONVERGENCE_P99);
+    let chart = Chart::of("load-latency", metric::CONVERGENCE_P99, summary);
     let latency = step_chart(summary, metric::CONVERGENCE_P99, chart, link);
     vec![throughput.drawing(), latency.drawing()]
 }
@@ -80,16 +80,12 @@ fn step_chart(
     for (index, test) in summary.load_tests().iter().enumerate() {
         let mut highest_failure = 0.0;
         for (step, row) in summary.steps_by_rate(index) {
-            let Some(value) = row.metrics.get(metric) else { continue };
+            let Some(value) = summary.shown_value(row, metric) else { continue };
             // A brief step can pass beyond the limit.
             if test.confirmed && step.has_passed() && step.rate > test.highest_passing {
                 continue;
             }
 
-            // Under overload, latency grows for as long as a step lasts, so a short one only has a lower bound.
-            let is_cut_short =
-                metric.is_latency() && !step.has_passed() && is_shorter(row, summary.reported_step(test));
-            let value = Value { is_lower_bound: value.is_lower_bound || is_cut_short, ..value };
             if metric.is_latency() && !step.has_passed() {
                 if value.is_lower_bound && value.number < highest_failure {
                     has_omitted_steps = true;
@@ -151,13 +147,6 @@ fn step_chart(
 
     let x = Axis::new("writes offered per second", Unit::Plain, rate_scale);
     LineChart { chart, x, y: Axis::new("", metric.unit, Scale::up_to(top)), lines, guides }
-}
-
-/// Whether a step was measured for less time than the one that its test reports.
-fn is_shorter(step: &Row, reported: Option<&Row>) -> bool {
-    let clusters = step.cluster().zip(reported.and_then(Row::cluster));
-    // Real time adds a few milliseconds to either.
-    clusters.is_some_and(|(own, usual)| own.measured_seconds + 0.5 < usual.measured_seconds)
 }
 
 fn rate_scale(summary: &Summary, rates: impl Iterator<Item = f64> + Clone) -> Scale {

@@ -3,9 +3,11 @@
 use rumormill_results::{Metric, Parameter, Report, text::capitalize};
 
 use super::{
-    Drawing, Timeline, load,
+    Drawing, Timeline,
+    cumulative::cdf,
+    load,
     scoreboard::{RowLabels, column},
-    slide::slide,
+    slide::{figure, slide},
     sweep::curves,
     trade_off::{pareto_fronts, trade_off},
 };
@@ -19,12 +21,21 @@ use crate::{
 pub struct Plot {
     /// Replaces the answer.
     pub title: Option<String>,
-    /// Draws the histograms of this metric instead.
-    pub histogram: Option<Metric>,
+    /// Draws this distribution instead.
+    pub distribution: Option<DistributionChart>,
     /// Draws these metrics instead.
     pub metrics: Vec<Metric>,
     /// Draws the second of these metrics against the first instead.
     pub axes: Option<[Metric; 2]>,
+}
+
+/// A chart of the samples behind a metric.
+#[derive(Clone, Copy, Debug)]
+pub enum DistributionChart {
+    /// A histogram for each row.
+    Histograms(Metric),
+    /// The cumulative distributions of all rows, sized for a paper.
+    Cdf(Metric),
 }
 
 impl Plot {
@@ -32,8 +43,12 @@ impl Plot {
     pub fn draw(&self, report: &Report) -> Option<String> {
         let summary = &report.summary;
         let layout = Layout::new(report, Detail::Summary);
-        let chosen = if self.histogram.is_some() { self.histogram.as_slice() } else { &self.metrics };
-        let answer = Answer::about(summary, chosen);
+        let answer = match self.distribution {
+            Some(DistributionChart::Histograms(metric) | DistributionChart::Cdf(metric)) => {
+                Answer::about(summary, &[metric])
+            }
+            None => Answer::about(summary, &self.metrics),
+        };
         let title = match (&self.title, self.axes) {
             (Some(title), _) => title.clone(),
             (None, Some([x, y])) => capitalize(&format!("{} vs. {}", y.noun(), x.noun())),
@@ -43,9 +58,13 @@ impl Plot {
         let draw = |drawings: Vec<Drawing<'_>>| slide(&layout, &title, &drawings);
         let column =
             |metric| -> Drawing<'_> { Box::new(move |size| column(report, metric, RowLabels::Names, size)) };
-        if let Some(metric) = self.histogram {
-            report.histograms.iter().find_map(|all| all.get(metric))?;
-            return draw(vec![column(metric)]);
+        match self.distribution {
+            Some(DistributionChart::Histograms(metric)) => {
+                report.histograms.iter().find_map(|all| all.get(metric))?;
+                return draw(vec![column(metric)]);
+            }
+            Some(DistributionChart::Cdf(metric)) => return figure(&layout, &title, &cdf(report, metric)),
+            None => {}
         }
         if let Some(axes) = self.axes {
             return draw(pareto_fronts(summary, axes));

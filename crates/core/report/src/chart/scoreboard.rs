@@ -1,7 +1,7 @@
 //! The scoreboard has a column per metric, in which each row has its value above a histogram or else a bar.
 
 use rumormill_results::{
-    Better, Histogram, Histograms, Metric, Report, Row, Statistic, Summary, metric,
+    Better, CensoredHistogram, Histogram, Histograms, Metric, Report, Row, Statistic, Summary, metric,
     units::{self, NO_VALUE, pluralize},
 };
 use rumormill_scenario::key;
@@ -43,6 +43,10 @@ pub(crate) struct Entry<'a> {
 impl<'a> Entry<'a> {
     pub(super) fn histogram(&self, metric: Metric) -> Option<&'a Histogram> {
         self.histograms?.get(metric)
+    }
+
+    pub(super) fn samples(&self, metric: Metric) -> Option<&'a CensoredHistogram> {
+        self.histograms?.samples(metric)
     }
 }
 
@@ -91,7 +95,7 @@ pub(crate) fn relative_column(report: &Report, size: Size) -> Chart {
         }
     }
 
-    let title = format!("Relative {}", report.summary.ratio_metric.metric().base_name);
+    let title = format!("Relative {}", report.summary.ratio_metric.metric().bare_noun());
     match ratios.choice.map(|choice| format!("{choice} = 1")).or_else(|| baseline(&report.summary, &entries))
     {
         Some(baseline) => Chart { svg, ..Chart::new("relative", &title, &baseline) },
@@ -155,7 +159,7 @@ pub(crate) fn column(report: &Report, metric: Metric, labels: RowLabels, size: S
         }
     }
 
-    let mut chart = Chart::of(metric.base_name, metric);
+    let mut chart = Chart::of(metric.base_name, metric, &report.summary);
     if !histograms.is_empty() {
         svg.axis(ticks, (bottom, bottom));
         chart.subtitle += scale.note();

@@ -1,11 +1,11 @@
-//! Lays out charts as a standalone SVG for slides and papers.
+//! Lays out charts as a standalone SVG, for a slide or a paper's column.
 
 use itertools::Itertools;
 use rumormill_results::{Status, Warning};
 
 use super::{
-    Chart, Drawing, Size,
-    svg::{Anchor, BOLD, Svg, text_width, wrap},
+    Chart, Drawing, Size, color,
+    svg::{Anchor, BOLD, Svg, text_width, truncate, wrap},
 };
 use crate::layout::Layout;
 
@@ -26,6 +26,13 @@ const TITLE_WIDTH_FACTOR: f64 = 1.5;
 const LINE_HEIGHT: f64 = 16.0;
 const MIN_CHART_SIZE: Size = Size { width: 260.0, height: 280.0 };
 
+/// 8.5 cm, the usual column of a two-column paper. At that size, labels have 8.6 pt.
+const COLUMN_WIDTH: f64 = 8.5 / 2.54 * 96.0;
+const FIGURE_MARGIN: f64 = 4.0;
+const FIGURE_CHART_HEIGHT: f64 = 215.0;
+/// The length of a line in a legend, which shows two periods of its dashes.
+const LEGEND_LINE_WIDTH: f64 = 36.0;
+
 /// Charts below a title and the conditions, as a 16:9 SVG file. Returns `None` if no chart has data.
 pub(super) fn slide(layout: &Layout, title: &str, drawings: &[Drawing<'_>]) -> Option<String> {
     let (drawings, drafts): (Vec<_>, Vec<_>) =
@@ -35,19 +42,55 @@ pub(super) fn slide(layout: &Layout, title: &str, drawings: &[Drawing<'_>]) -> O
     }
 
     let mut conditions = vec![layout.brief.clone()];
-    if !layout.warnings.is_empty() {
-        let problems = layout.warnings.iter().map(Warning::phrase).unique().join(", ");
-        conditions.push(format!("Warning: {problems}"));
-    }
-    if layout.status >= Status::Fail {
-        conditions.push(layout.status.to_string());
-    }
+    conditions.extend(caveats(layout));
 
     let caption =
         drafts.iter().flat_map(|chart| chart.captions.iter().map(String::as_str)).unique().join(" ");
     let slide = Slide { title, conditions: conditions.join(" · "), caption, drawings, drafts: &drafts };
     let svg = (MIN_UNITS..=MAX_UNITS).step_by(UNITS_STEP).find_map(|units| slide.draw(units))?;
     Some(svg.finish_standalone(title, FONTS))
+}
+
+/// One chart as an SVG file that is as wide as a paper's column. Without a title, it also leaves the conditions to the
+/// paper's caption. Returns `None` if the chart has no data.
+pub(super) fn figure(layout: &Layout, title: &str, draw: &Drawing<'_>) -> Option<String> {
+    let width = COLUMN_WIDTH - 2.0 * FIGURE_MARGIN;
+    let chart = draw(Size { width, height: FIGURE_CHART_HEIGHT })?;
+    let mut notes = chart.captions.clone();
+    notes.extend((!title.is_empty()).then(|| layout.brief.clone()));
+    notes.push(caveats(layout).join(" · "));
+
+    let text_block = |class: &str, text: &str, room: f64| {
+        let lines = wrap(text, room);
+        let padding = if lines.is_empty() { 0.0 } else { 8.0 };
+        let mut svg = Svg::new(width, LINE_HEIGHT * lines.len() as f64 + padding);
+        write(&mut svg, class, (0.0, -2.0), LINE_HEIGHT, &lines);
+        svg
+    };
+    let content = Svg::stack(&[
+        text_block("label", title, width),
+        chart.svg.clone(),
+        legend(&chart, width),
+        text_block("tick", notes.join(" ").trim(), width * 1.15),
+    ]);
+
+    let mut svg = Svg::new(COLUMN_WIDTH, content.height() + 2.0 * FIGURE_MARGIN);
+    svg.rect("background", (0.0, 0.0), (svg.width(), svg.height()), "");
+    svg.nest((FIGURE_MARGIN, FIGURE_MARGIN), &content);
+    Some(svg.finish_standalone(title, FONTS))
+}
+
+/// The warnings and a bad status, which no plot may hide.
+fn caveats(layout: &Layout) -> Vec<String> {
+    let mut caveats = Vec::new();
+    if !layout.warnings.is_empty() {
+        let problems = layout.warnings.iter().map(Warning::phrase).unique().join(", ");
+        caveats.push(format!("Warning: {problems}"));
+    }
+    if layout.status >= Status::Fail {
+        caveats.push(layout.status.to_string());
+    }
+    caveats
 }
 
 struct Slide<'a> {
@@ -113,14 +156,21 @@ fn heading(chart: &Chart) -> String {
 
 /// Draws a chart's legend, wrapped to `width`.
 fn legend(chart: &Chart, width: f64) -> Svg {
-    let step = chart.legend.iter().map(|(_, name)| text_width(name) + 20.0).fold(1.0, f64::max);
+    let name_at = LEGEND_LINE_WIDTH + 5.0;
+    let step = chart.legend.iter().map(|entry| name_at + text_width(&entry.name)).fold(1.0, f64::max);
     let abreast = ((width / step) as usize).max(1);
     let mut svg = Svg::new(width, LINE_HEIGHT * chart.legend.len().div_ceil(abreast) as f64);
-    for (index, (color, name)) in chart.legend.iter().enumerate() {
+    for (index, entry) in chart.legend.iter().enumerate() {
         let x = step * (index % abreast) as f64;
         let y = LINE_HEIGHT * ((index / abreast) as f64 + 0.5);
-        svg.marker("spot", *color, (x + 5.0, y), "");
-        svg.text("tick", Anchor::Start, (x + 15.0, y + 4.0), name);
+        svg.line(&format!("{} {}", entry.style, color(entry.color)), (x, y), (x + LEGEND_LINE_WIDTH, y));
+        svg.marker("spot", entry.color, (x + LEGEND_LINE_WIDTH / 2.0, y), "");
+        svg.text_at(
+            "tick",
+            Anchor::Start,
+            (x + name_at, y + 4.0),
+            &truncate(&entry.name, (width - name_at) * 1.15),
+        );
     }
     svg
 }

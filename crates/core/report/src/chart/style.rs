@@ -70,6 +70,10 @@ const BOLD: Property = Literal("font-weight", "bold");
 const SMALL: Property = Literal("font-size", "11.5px");
 const NO_FILL: Property = Literal("fill", "none");
 
+/// The classes of lines that must differ without color.
+pub(super) const DASH_PATTERNS: [&str; 5] =
+    ["solid", "solid long-dashes", "solid dots", "solid dash-dots", "solid short-dashes"];
+
 /// The properties of each class. As in CSS, later rows win.
 const CLASSES: &[(&str, &[Property])] = &[
     // Text
@@ -96,6 +100,10 @@ const CLASSES: &[(&str, &[Property])] = &[
         "solid",
         &[NO_FILL, Tinted("stroke"), Literal("stroke-width", "2"), Literal("stroke-linejoin", "round")],
     ),
+    ("long-dashes", &[Literal("stroke-dasharray", "8 4")]),
+    ("dots", &[Literal("stroke-dasharray", "2 2.5")]),
+    ("dash-dots", &[Literal("stroke-dasharray", "8 3 2 3")]),
+    ("short-dashes", &[Literal("stroke-dasharray", "4 5")]),
     (
         "dashed",
         &[NO_FILL, Tinted("stroke"), Literal("stroke-width", "1.25"), Literal("stroke-dasharray", "3 4")],

@@ -48,7 +48,7 @@ pub(crate) fn curves<'a>(summary: &Summary, axis: &Parameter, metric: Metric) ->
     let link = row_links(summary);
     let mut drawings = Vec::new();
     for (place, rows) in group_by(rows, |row| panel.as_ref().map(|panel| panel.phrase(&row.point) + ": ")) {
-        let mut chart = Chart::of("lines", metric);
+        let mut chart = Chart::of("lines", metric, summary);
         chart.title.insert_str(0, &place.unwrap_or_default());
 
         let named = rows

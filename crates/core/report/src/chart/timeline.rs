@@ -3,8 +3,10 @@
 mod marks;
 mod panels;
 
+use itertools::Itertools;
 use rumormill_results::{
-    FaultReport, Peak, Phase, Report, Run, SampledRate, SeriesInterval, Summary, Threshold, Unit, downsample,
+    FaultReport, Metrics, Peak, Phase, Report, RowCharts, Run, SampledRate, SeriesInterval, Summary,
+    Threshold, Unit, downsample,
     units::{NO_VALUE, short_number},
 };
 use serde_json::json;
@@ -14,7 +16,7 @@ use self::{
     panels::{PANELS, Panel, Role, Signal},
 };
 use super::{
-    Chart, MAX_VARIANTS, Size, color, colors,
+    Chart, LegendEntry, MAX_VARIANTS, Size, color, colors,
     svg::{Anchor, BOLD, Svg, text_width, truncate},
 };
 use crate::{format::moment, scale::Scale};
@@ -31,6 +33,8 @@ const TICK_SPACING: f64 = 70.0;
 const POINT_SPACING: f64 = 3.0;
 /// A line continues across this many intervals without a value, which are common at low write rates.
 const MAX_BRIDGED_INTERVALS: usize = 2;
+/// Writes have stalled if none converges for this many times their usual latency.
+const STALL_FACTOR: f64 = 2.0;
 /// The number of line widths in the stylesheet.
 const DEPTHS: usize = 4;
 
@@ -53,6 +57,8 @@ pub struct Track {
     pub has_joined: bool,
     /// The highest second of the measured phase, whose time a long series no longer has.
     pub peak: Option<Peak>,
+    /// The metrics of a watched run that has finished.
+    pub measured: Option<Metrics>,
 }
 
 impl Track {
@@ -66,6 +72,7 @@ impl Track {
             measured_seconds: Some(run.conditions.measured_seconds),
             has_joined: run.details.has_joined,
             peak: run.details.evidence.peak,
+            measured: None,
         }
     }
 
@@ -108,15 +115,13 @@ struct TimeAxis {
 }
 
 impl Timeline {
-    /// The first seed of each row, unless the only row has a run that says more.
+    /// The first seed of each row, or the chosen run of the only row.
     pub(crate) fn new(report: &Report) -> Self {
         let summary = &report.summary;
-        if let [row] = &summary.rows[..]
-            && let Some(run) = report.row_charts.get(&0).and_then(|charts| charts.run.as_ref())
+        if summary.rows.len() == 1
+            && let Some(RowCharts { run: Some(run), choice, .. }) = report.row_charts.get(&0)
         {
-            let shown = summary.shown_run(row).filter(|_| row.samples.runs > 1);
-            let subtitle = shown.map(|entry| format!("run {} of {}", entry.repetition, row.samples.runs));
-            return Self::of_runs(summary, [run], subtitle.unwrap_or_default());
+            return Self::of_runs(summary, [run], choice.clone());
         }
 
         let has_other_seeds = summary.rows.iter().any(|row| row.samples.runs > 1);
@@ -159,7 +164,11 @@ impl Timeline {
             }
         }
 
-        let legend = tracks.iter().map(|drawn| (drawn.color, drawn.track.label.clone()));
+        let legend = tracks.iter().map(|drawn| LegendEntry {
+            color: drawn.color,
+            style: "solid",
+            name: drawn.track.label.clone(),
+        });
         let mut svg = Svg::stack(&parts);
         svg.metadata(&readings(&tracks, &signals, axis));
         Some(Chart {
@@ -299,18 +308,24 @@ fn draw_signal(
 }
 
 /// Labels the wide gaps in all latency lines during which writes were offered, so that an outage doesn't look
-/// like missing data.
+/// like missing data. Every write takes a while, so the first of a warm-up leave a gap in a healthy cluster too.
 fn label_stalls(svg: &mut Svg, tracks: &[DrawnTrack<'_>], axis: TimeAxis) {
     const TEXT: &str = "no write converged";
     let mut intervals: Vec<_> = tracks.iter().flat_map(|track| &track.intervals).collect();
     intervals.sort_by(|left, right| left.time_seconds.total_cmp(&right.time_seconds));
 
+    let latencies_us =
+        intervals.iter().filter_map(|interval| interval.convergence_p99_us).sorted().collect_vec();
+    let usual_seconds = latencies_us.get(latencies_us.len() / 2).map_or(0.0, |&us| us as f64 / 1e6);
+
     for gap in intervals.split(|interval| interval.convergence_p99_us.is_some()) {
         let first_write =
             gap.iter().find(|interval| interval.offered_per_second.is_some_and(|rate| rate.max > 0.0));
         let Some((first, last)) = first_write.zip(gap.last()) else { continue };
+        let is_stall =
+            last.time_seconds > 0.0 && last.time_seconds - first.time_seconds > STALL_FACTOR * usual_seconds;
         let [from, to] = [start_seconds(first), last.time_seconds].map(|seconds| axis.x(seconds));
-        if to - from > text_width(TEXT) {
+        if is_stall && to - from > text_width(TEXT) {
             svg.text("tick", Anchor::Middle, (f64::midpoint(from, to), TITLE_HEIGHT + 11.0), TEXT);
         }
     }

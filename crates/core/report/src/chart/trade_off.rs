@@ -15,7 +15,7 @@ pub(crate) fn trade_off<'a>(summary: &Summary, metrics: [Metric; 2]) -> Drawing<
     let parameters = summary.parameters();
     let (along, others) = parameters.split_at(1);
     let mut plot = empty_plot(summary, metrics);
-    plot.chart.title = "Latency against bandwidth".to_owned();
+    plot.chart.title = format!("Latency against {}", metrics[0].bare_noun());
     plot.chart.subtitle = format!("{} varies along each line", along[0].noun());
     if !others.is_empty() {
         plot.chart.subtitle += &format!(", and labels give the {}", nouns(others));

@@ -9,7 +9,7 @@ pub(crate) const MAX_NUMBER: f64 = 1e15;
 
 /// Escapes control characters. An apostrophe in front of `=`, `+`, `-`, `@` or a tab prevents spreadsheets from
 /// running the text as a formula.
-fn field(text: &str) -> String {
+pub(crate) fn field(text: &str) -> String {
     let mut text = printable_lines(text);
     if text.starts_with(['=', '+', '-', '@', '\t']) && text.parse::<f64>().is_err() {
         text.insert(0, '\'');
@@ -37,25 +37,45 @@ impl Line {
         self.0.push((column.to_string(), text.to_string()));
     }
 
+    /// Adds a whole number, or an empty field.
+    pub(crate) fn integer(&mut self, column: impl ToString, number: Option<u64>) {
+        self.text(column, number.map(|number| number.to_string()).unwrap_or_default());
+    }
+
     /// Adds a rounded number, or an empty field.
     pub(crate) fn number(&mut self, column: impl ToString, number: impl Into<Option<f64>>) {
         self.text(column, number.into().map(format_number).unwrap_or_default());
     }
 }
 
-/// Renders lines that have the same columns, omitting those that are empty in every line. `None` without lines.
+/// Renders lines that have the same columns. `None` without lines.
 pub(crate) fn table(lines: impl Iterator<Item = Line>) -> Option<String> {
-    let lines: Vec<_> = lines.map(|line| line.0).collect();
-    let first = lines.first()?;
-    let text = |line: &[(String, String)], index: usize| {
-        line.get(index).map_or(String::new(), |(_, text)| text.clone())
-    };
-    let used: Vec<_> =
-        (0..first.len()).filter(|&index| lines.iter().any(|line| !text(line, index).is_empty())).collect();
-
-    let head: Vec<_> = used.iter().map(|&index| first[index].0.clone()).collect();
-    let records = lines.iter().map(|line| used.iter().map(|&index| text(line, index)).collect());
+    let mut lines = lines.peekable();
+    let head: Vec<_> = lines.peek()?.0.iter().map(|(column, _)| column.clone()).collect();
+    let records = lines.map(|line| line.0.into_iter().map(|(_, text)| text).collect());
     Some(write([head].into_iter().chain(records)))
+}
+
+/// Like [`table`], but omits the columns that are empty in every line.
+pub(crate) fn table_of_used_columns(lines: impl Iterator<Item = Line>) -> Option<String> {
+    let mut lines: Vec<_> = lines.collect();
+    for index in (0..lines.first()?.0.len()).rev() {
+        if lines.iter().all(|line| line.0[index].1.is_empty()) {
+            for line in &mut lines {
+                line.0.remove(index);
+            }
+        }
+    }
+    table(lines.into_iter())
+}
+
+/// Renders the first fields of a line, including the comma after them. Large tables repeat these in every line.
+pub(crate) fn prefix(fields: impl IntoIterator<Item: AsRef<str>>) -> String {
+    let mut fields: Vec<_> = fields.into_iter().map(|text| text.as_ref().to_owned()).collect();
+    fields.push(String::new());
+    let mut line = write([fields]);
+    line.pop();
+    line
 }
 
 /// Parses a table into rows of fields. The first row is the header.
@@ -72,11 +92,15 @@ pub(crate) fn rows(text: &str) -> Result<Vec<Vec<String>>, FileProblem> {
     rows.map_err(FileProblem::InvalidCsv)
 }
 
-/// Formats a number with at most 6 decimals and no trailing zeros.
-fn format_number(value: f64) -> String {
+/// Formats a number with at most 6 decimals. It always has one, because DuckDB takes a column's type from the first
+/// files of a glob, and rejects a fraction in a later one if those had only integers.
+pub(crate) fn format_number(value: f64) -> String {
     // Adding 0 turns -0 into 0.
-    let text = format!("{:.6}", (value * 1e6).round() / 1e6 + 0.0);
-    text.trim_end_matches('0').trim_end_matches('.').to_owned()
+    let mut text = format!("{:.6}", (value * 1e6).round() / 1e6 + 0.0);
+    while text.ends_with('0') && !text.ends_with(".0") {
+        text.pop();
+    }
+    text
 }
 
 #[cfg(test)]
@@ -106,6 +130,6 @@ mod tests {
 
     #[test]
     fn numbers_are_short() {
-        assert_eq!([1.0, 0.5, 1.234_567_8, 0.0].map(format_number), ["1", "0.5", "1.234568", "0"]);
+        assert_eq!([10.0, 0.5, 1.234_567_8, 0.0].map(format_number), ["10.0", "0.5", "1.234568", "0.0"]);
     }
 }

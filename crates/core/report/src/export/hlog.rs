@@ -1,8 +1,8 @@
 //! HdrHistogram's log format, for `HistogramLogProcessor`, `HistogramLogAnalyzer` and plotters.
 //!
 //! Each of a variant's histograms is one interval spanning the measured phase, tagged with its metric name
-//! and stored in the V2 compressed encoding (at most 40 kB). Each load stage adds another interval. Times are
-//! in microseconds, and bandwidth is in bytes per second.
+//! and stored in the V2 compressed encoding (at most 40 kB). Censored samples have an interval of their own, and so
+//! has each load stage. Times are in microseconds, and bandwidth is in bytes per second.
 
 use std::time::Duration;
 
@@ -21,13 +21,18 @@ const MAX_ENCODED: usize = 1 << 20;
 /// The tag for per-stage convergence latency intervals.
 const STAGE_TAG: &str = "stage-convergence";
 
+/// What follows a metric's name in the tag of its censored samples.
+const CENSORED_SUFFIX: &str = "-censored";
+
 /// Encodes a log spanning `seconds`, or returns `None` without histograms.
 pub(crate) fn write<'a>(
     seconds: f64,
     histograms: &'a Histograms,
     stages: impl IntoIterator<Item = (&'a StageResult, &'a Histogram)>,
 ) -> Option<Vec<u8>> {
-    histograms.iter().next()?;
+    if histograms.is_empty() {
+        return None;
+    }
 
     let mut log = Vec::new();
     let mut serializer = V2DeflateSerializer::new();
@@ -37,14 +42,19 @@ pub(crate) fn write<'a>(
 
     // A result file may contain a number that is too large for `Duration`.
     let duration = Duration::try_from_secs_f64(seconds).unwrap_or_default();
-    let whole = histograms
-        .iter()
-        .map(|(metric, histogram)| (metric.base_name.to_owned(), [Duration::ZERO, duration], histogram));
+    let mut whole = Vec::new();
+    for (metric, samples) in histograms.iter() {
+        for (suffix, histogram) in [("", &samples.observed), (CENSORED_SUFFIX, &samples.censored)] {
+            if histogram.count() > 0 {
+                whole.push((format!("{}{suffix}", metric.base_name), [Duration::ZERO, duration], histogram));
+            }
+        }
+    }
     let stages = stages.into_iter().map(|(stage, histogram)| {
         (STAGE_TAG.to_owned(), [stage.start_seconds, stage.seconds].map(Duration::from_secs_f64), histogram)
     });
 
-    for (tag, [start, length], histogram) in whole.chain(stages) {
+    for (tag, [start, length], histogram) in whole.into_iter().chain(stages) {
         let written = writer.write_histogram(&histogram.with_full_range(), start, length, Tag::new(&tag));
         written.expect("writing to memory cannot fail, and the encoding has room for all counts");
     }
@@ -61,10 +71,14 @@ pub(crate) fn read(log: &[u8], wanted: &[Metric]) -> Result<Histograms, FileProb
         };
 
         let tag = interval.tag().map(|tag| tag.as_str().to_owned()).unwrap_or_default();
-        if let Some(metric) = wanted.iter().copied().find(|metric| metric.base_name == tag) {
-            let histogram = decode(&mut deserializer, interval.encoded_histogram());
-            histograms.set(metric, histogram.ok_or(FileProblem::InvalidHistogram(tag))?);
-        }
+        let name = tag.strip_suffix(CENSORED_SUFFIX).unwrap_or(&tag);
+        let Some(&metric) = wanted.iter().find(|metric| metric.base_name == name) else { continue };
+
+        let mut samples = histograms.samples(metric).cloned().unwrap_or_default();
+        let part = if name == tag { &mut samples.observed } else { &mut samples.censored };
+        *part = decode(&mut deserializer, interval.encoded_histogram())
+            .ok_or(FileProblem::InvalidHistogram(tag))?;
+        histograms.set(metric, samples);
     }
 
     Ok(histograms)

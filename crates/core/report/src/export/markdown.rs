@@ -10,7 +10,7 @@ pub(crate) const BEGINNING: &str = "### rumormill ";
 
 /// The answer and the status as a heading, followed by the tables, the checks and the conditions.
 pub fn render(layout: &Layout) -> String {
-    let mut parts = vec![format!("{BEGINNING}· {}: {}\n", escape(&layout.title), layout.status)];
+    let mut parts = vec![format!("{BEGINNING}· {}: {}\n", escape(&layout.title), layout.status_text())];
     parts.push(escape(&layout.remark) + "\n");
     parts.extend(layout.blocks.iter().map(|block| match block {
         Block::Table(content) => table(content),

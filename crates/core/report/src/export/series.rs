@@ -5,7 +5,7 @@
 //! cluster's clock, while `wall_s` is wall-clock time. Rates are averages since the
 //! previous row. `faults` lists each active fault's kind and its 1-based index in `result.json`.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use rumormill_results::{FaultReport, Metric, Peak, Run, SampledRate, SeriesInterval, Statistic, metric};
 
@@ -22,12 +22,12 @@ const MAX_NAMED_FAULTS: usize = 8;
 
 pub(crate) fn write(run: &Run) -> Option<String> {
     let series = &run.recording.series;
-    let types: BTreeSet<_> = series.iter().flat_map(|at| at.bytes_per_second_by_category.keys()).collect();
+    // Unused types get a column too, so that all runs have the same ones.
+    let types: Vec<_> = metric::BANDWIDTH_FOR.parts().iter().filter_map(|part| part.message_type).collect();
     let seconds = |us: u64| us as f64 / 1e6;
 
     table(series.iter().map(|at| {
         let mut line = Line::default();
-        line.text("variant", &run.labels.variant);
         line.number("time_s", at.time_seconds);
         line.number("run_s", at.run_seconds);
         line.number("wall_s", at.wall_seconds);
@@ -36,13 +36,13 @@ pub(crate) fn write(run: &Run) -> Option<String> {
         line.text("live_member_entries", at.live_member_entries);
         line.text("links", at.open_connections);
         line.text("faults", active_faults(&run.details.faults, at.time_seconds));
-        line.number("suspected_nodes", at.suspected_nodes.map(|nodes| nodes as f64));
+        line.integer("suspected_nodes", at.suspected_nodes);
         line.number("cpu_fraction", at.cpu_fraction);
 
         line.number(LAG_P99, seconds(at.lag_p99_us));
         line.number(metric::CONVERGENCE, at.convergence_p50_us.map(seconds));
         line.number(CONVERGENCE_P99, at.convergence_p99_us.map(seconds));
-        line.number(metric::HARNESS_MEMORY, at.peak_rss_bytes.map(|bytes| bytes as f64));
+        line.integer(metric::HARNESS_MEMORY, at.peak_rss_bytes);
         for (metric, rate) in [
             (metric::OFFERED, at.offered_per_second),
             (metric::DELIVERED, Some(at.delivered_per_second)),
@@ -60,8 +60,8 @@ pub(crate) fn write(run: &Run) -> Option<String> {
         }
 
         line.number(metric::BANDWIDTH_MAX, at.peak.map(|peak| peak.bytes_per_second));
-        line.number("busiest_node", at.peak.map(|peak| f64::from(peak.node)));
-        line.number("outstanding", at.outstanding.map(|deliveries| deliveries as f64));
+        line.integer("busiest_node", at.peak.map(|peak| peak.node.into()));
+        line.integer("outstanding", at.outstanding);
         line
     }))
 }

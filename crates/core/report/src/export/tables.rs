@@ -3,32 +3,33 @@
 //! Numbers are in base units: bytes, seconds and fractions from 0 to 1. A field is empty if its metric is
 //! missing, invalid or only a lower bound.
 
-use std::collections::BTreeSet;
-
 use itertools::Itertools;
-use rumormill_results::{Metric, Metrics, Point, Quantity, Summary, Threshold};
+use rumormill_results::{Metric, Metrics, Summary, Threshold};
 
-use super::csv::{Line, table};
+use super::{
+    KeyColumns,
+    csv::{Line, table_of_used_columns},
+};
 
 pub(crate) fn rows(summary: &Summary) -> String {
-    let keys = key_columns(summary);
+    let keys = KeyColumns::of_rows(summary);
     let columns = metric_columns(summary);
     let lines = summary.rows.iter().map(|row| {
-        let mut line = labels(&keys, &row.point, &row.variant);
+        let mut line = keys.line(&row.point, &row.variant);
         line.text("purpose", row.step.as_ref().map(|step| step.purpose.to_string()).unwrap_or_default());
         add_metrics(&mut line, &row.metrics, &columns);
         line.text("status", row.status);
         line.text("warnings", row.warnings.join(" "));
         line
     });
-    table(lines).unwrap_or_default()
+    table_of_used_columns(lines).unwrap_or_default()
 }
 
 pub(crate) fn runs(summary: &Summary) -> String {
-    let keys = key_columns(summary);
+    let keys = KeyColumns::of_rows(summary);
     let columns = metric_columns(summary);
     let lines = summary.runs.iter().map(|run| {
-        let mut line = labels(&keys, &run.point, &run.variant);
+        let mut line = keys.line(&run.point, &run.variant);
         line.text("seed", run.seed);
         line.text("event_hash", run.event_hash.as_deref().unwrap_or_default());
         add_metrics(&mut line, &run.metrics, &columns);
@@ -36,7 +37,7 @@ pub(crate) fn runs(summary: &Summary) -> String {
         line.text("warnings", run.warnings.iter().map(|warning| warning.code.as_str()).unique().join(" "));
         line
     });
-    table(lines).unwrap_or_default()
+    table_of_used_columns(lines).unwrap_or_default()
 }
 
 /// The listed metrics, followed by any other that has a threshold.
@@ -45,28 +46,8 @@ fn metric_columns(summary: &Summary) -> Vec<Metric> {
     listed.chain(summary.parsed_thresholds().iter().map(Threshold::metric)).unique().collect_vec()
 }
 
-/// The swept keys. A row lacks those that don't apply to it.
-fn key_columns(summary: &Summary) -> BTreeSet<&str> {
-    summary.rows.iter().flat_map(|row| row.point.pairs()).map(|(key, _)| key).collect()
-}
-
-fn labels(keys: &BTreeSet<&str>, point: &Point, variant: &str) -> Line {
-    let mut line = Line::default();
-    for key in keys {
-        line.text(key, in_base_unit(&point.value(key)));
-    }
-    line.text("variant", variant);
-    line
-}
-
 fn add_metrics(line: &mut Line, metrics: &Metrics, columns: &[Metric]) {
     for &metric in columns {
         line.text(metric, metrics.exact(metric).map(|number| number.to_string()).unwrap_or_default());
     }
-}
-
-/// Names and relative values such as `10%` remain text.
-fn in_base_unit(value: &str) -> String {
-    let quantity = Quantity::read(value).filter(|quantity| quantity.suffix.is_empty());
-    quantity.map_or_else(|| value.to_owned(), |quantity| quantity.number.to_string())
 }

@@ -48,9 +48,9 @@ pub(super) fn versions(wide: &Chart, narrow: &Chart) -> Html {
 fn drawing(chart: &Chart) -> Html {
     html! {
         div.legend {
-            @for (number, name) in &chart.legend {
-                @let class = color(*number);
-                button data-color=(class) aria-pressed="true" { span.swatch.(class) {} (name) }
+            @for entry in &chart.legend {
+                @let class = color(entry.color);
+                button data-color=(class) aria-pressed="true" { span.swatch.(class) {} (entry.name) }
             }
         }
         // The chart has already escaped its text.

@@ -30,7 +30,7 @@ const PART_TYPES: [&[&str]; 2] = [&["full-state", "delta"], &["digest", "announc
 /// The distributions get large cards, and other metrics small ones. The line with the main metric comes first.
 pub(super) fn cards(report: &Report, metrics: &[Metric], row: &Row) -> Html {
     let has_histogram = |metric: Metric| match report.histograms.first() {
-        Some(all) if all.iter().next().is_some() => all.get(metric).is_some(),
+        Some(all) if !all.is_empty() => all.get(metric).is_some(),
         _ => true,
     };
     let metrics: Vec<_> = metrics.iter().copied().filter(|&metric| row.metrics.has(metric)).collect();
@@ -55,7 +55,7 @@ pub(super) fn cards(report: &Report, metrics: &[Metric], row: &Row) -> Html {
 fn card(report: &Report, row: &Row, metric: Metric, size: Option<Size>) -> Html {
     let draw = |size| column(report, metric, RowLabels::Marker, size);
     let charts = size.and_then(|size| draw(size).zip(draw(size.narrow())));
-    let titles = charts.clone().map_or_else(|| Chart::of("", metric), |(wide, _)| wide);
+    let titles = charts.clone().map_or_else(|| Chart::of("", metric, &report.summary), |(wide, _)| wide);
     let value = Cell::of(&report.summary, row, metric).unwrap_or_default();
 
     html! {

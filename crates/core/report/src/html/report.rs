@@ -2,7 +2,7 @@
 
 use itertools::Itertools;
 use maud::{Html, html};
-use rumormill_results::{Metric, Parameter, Report, Summary, metric, redact_line};
+use rumormill_results::{Metric, Parameter, Report, Summary, redact_line};
 
 use super::{
     Page, blocks_card,
@@ -121,7 +121,7 @@ fn sweep_folds(report: &Report, answer: &Answer<'_>, shown: &[Metric]) -> Html {
 fn ranking(answer: &Answer<'_>, traded: [Metric; 2]) -> Html {
     let summary = answer.summary;
     let mut rows = Vec::from_iter(&summary.rows);
-    rows.sort_by_key(|row| (row.status, row.metrics.count(metric::BANDWIDTH)));
+    rows.sort_by_key(|row| (row.status, row.metrics.count(traded[0])));
     let errors = answer.metrics().into_iter().filter(|metric| metric.is_error_count());
     let mut metrics = traded.into_iter().chain(answer.limited_metrics()).unique().collect_vec();
     for main in MAIN_HISTOGRAMS {

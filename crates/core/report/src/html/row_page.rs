@@ -11,6 +11,7 @@ use rumormill_results::{
 use super::{charts::timeline, figures::cards, notices, packed::pack, prose, tone_class};
 use crate::{
     Answer, Layout,
+    answer::ShownRun,
     chart::Timeline,
     evidence,
     layout::Tone,
@@ -30,7 +31,7 @@ pub(super) fn row_pages(report: &Report, answer: &Answer<'_>, budget_bytes: usiz
         .filter_map(|index| Some((index, link(&summary.rows[index])?)))
         .collect();
     let mut used_bytes: usize =
-        pages.iter().map(|(&index, link)| page(summary, index, link, None).into_string().len()).sum();
+        pages.iter().map(|(&index, link)| page(answer, index, link, None).into_string().len()).sum();
 
     let metrics = answer.metrics();
     let mut contents = BTreeMap::new();
@@ -44,10 +45,11 @@ pub(super) fn row_pages(report: &Report, answer: &Answer<'_>, budget_bytes: usiz
         }
         contents.insert(index, Html::from_already_escaped(packed));
     }
-    html! { @for (&index, link) in &pages { (page(summary, index, link, contents.get(&index))) } }
+    html! { @for (&index, link) in &pages { (page(answer, index, link, contents.get(&index))) } }
 }
 
-fn page(summary: &Summary, index: usize, link: &RowLink, content: Option<&Html>) -> Html {
+fn page(answer: &Answer<'_>, index: usize, link: &RowLink, content: Option<&Html>) -> Html {
+    let summary = answer.summary;
     let row = &summary.rows[index];
     let tone = (row.status != Status::Ok).then(|| Tone::from_passed(row.status == Status::Pass));
     let peak =
@@ -60,7 +62,7 @@ fn page(summary: &Summary, index: usize, link: &RowLink, content: Option<&Html>)
             p { @if let Some((rate, source)) = peak { (prose(&format!("The peak of {} comes from {source}.", rate.show(Unit::Rate)))) } }
             @if let Some(content) = content { (content) }
             p.note {
-                @if let Some(run) = summary.shown_run(row) {
+                @if let Some(ShownRun { run, .. }) = answer.shown_run(row) {
                     @if content.is_none() { "This report has no room for the charts of every row. " }
                     "For a whole page about this run, go to the result's directory and run "
                     code { "rumormill report " (shell_word(&run.directory)) }
@@ -118,10 +120,12 @@ fn summary_of_row(summary: &Summary, row: &Row) -> Summary {
         merge_warnings(&Vec::from_iter(verdicts.iter().map(|verdict| (name.clone(), verdict))));
     warnings.iter_mut().for_each(|warning| warning.text_varies = false);
 
+    let metrics =
+        row.metrics.iter().filter_map(|(metric, _)| Some((metric, summary.shown_value(row, metric)?)));
     Summary {
         thresholds,
         warnings,
-        rows: vec![Row { step: None, ..row.clone() }],
+        rows: vec![Row { step: None, metrics: metrics.collect(), ..row.clone() }],
         runs: runs.into_iter().cloned().collect(),
         ..Summary::default()
     }

@@ -7,10 +7,11 @@ use rumormill_results::{
 };
 
 use super::{Notice, Tone};
-use crate::{evidence, format::row_name};
+use crate::{Answer, evidence, format::row_name};
 
 /// The errors of all rows, followed by the checks that every row passed and those that weren't possible.
-pub(super) fn checks(summary: &Summary) -> Vec<Notice> {
+pub(super) fn checks(answer: &Answer<'_>) -> Vec<Notice> {
+    let summary = answer.summary;
     let rows = summary.checked_rows();
     let is_zero = |metric| !rows.is_empty() && rows.iter().all(|row| row.metrics.exact(metric) == Some(0.0));
     let seconds: f64 = rows.iter().map(|row| row.samples.observed_node_seconds as f64).sum();
@@ -49,6 +50,7 @@ pub(super) fn checks(summary: &Summary) -> Vec<Notice> {
         Notice::new(Tone::Bad, evidence::undelivered_write(summary, &rows).unwrap_or_default()),
         Notice::new(Tone::Bad, evidence::false_positives(summary, &rows).unwrap_or_default()),
         Notice::new(Tone::Warning, lost_writes(&rows)),
+        Notice::new(Tone::Warning, answer.other_hubs()),
         Notice::new(Tone::Good, passed.join(", ")),
     ];
     let writing = rows.iter().filter(|row| row.samples.writes > 0);
@@ -66,10 +68,7 @@ pub(super) fn checks(summary: &Summary) -> Vec<Notice> {
 /// For each threshold, who is behind its worst failure, if that is a single node.
 pub(super) fn sources(summary: &Summary) -> Vec<Option<String>> {
     let source = |result: &ThresholdResult| {
-        let failed = result.checks.iter().filter(|check| check.has_failed());
-        let worst = failed
-            .rev()
-            .max_by(|left, right| left.value.unwrap_or(0.0).total_cmp(&right.value.unwrap_or(0.0)))?;
+        let worst = result.worst_failure(Check::has_failed)?;
         let rows = summary.reported_rows();
         let (_, row) = rows.into_iter().find(|(point, row)| point.row_name(&row.variant) == worst.row)?;
 

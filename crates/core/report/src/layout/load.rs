@@ -50,7 +50,7 @@ fn table(summary: &Summary) -> Table {
     });
     table.column(["sustained", "writes/s"], rates);
     let highest =
-        tests.clone().map(|test| (test.highest_passing > 0.0).then(|| write_rate(test.highest_passing)));
+        tests.clone().map(|test| (test.highest_passing > 0.0).then(|| test.show_rate(test.highest_passing)));
     table.column(["highest", "passing"], highest);
     let peaks =
         tests.clone().map(|test| Some(metric::DELIVERIES_PER_CPU.unit.show(test.peak_deliveries_per_cpu?)));

@@ -57,8 +57,9 @@ pub(crate) fn table(answer: &Answer<'_>, rows: &[&Row], metrics: &[Metric]) -> T
 
     for (position, &metric) in metrics.iter().enumerate() {
         let is_main = position == 0;
+        let is_cost = metric == summary.ratio_metric.metric();
         let priority = match metric {
-            _ if is_main || MAIN_HISTOGRAMS.contains(&metric) => Priority::Required,
+            _ if is_main || is_cost || MAIN_HISTOGRAMS.contains(&metric) => Priority::Required,
             _ if leading.contains(&metric) || metric.is_error_count() => Priority::Threshold,
             // Faults delay only a few writes, so the median hides them.
             metric::CONVERGENCE_P99 if !has_faults => Priority::Low,
@@ -71,7 +72,7 @@ pub(crate) fn table(answer: &Answer<'_>, rows: &[&Row], metrics: &[Metric]) -> T
         });
         table.ranked_column(priority, metric.heading(), cells);
 
-        if metric == summary.ratio_metric.metric() && summary.cheapest_passing.is_none() {
+        if is_cost && summary.cheapest_passing.is_none() {
             let ratios = Ratios::new(summary);
             let heading = ratios.choice.as_ref().map_or(["", "relative"], |choice| ["relative to", choice]);
             let cells = rows.iter().map(|row| ratios.by_row.get(&row.name()).copied().map(ratio));

@@ -19,7 +19,7 @@ pub(crate) fn table(summary: &Summary) -> Option<Table> {
         }
     }
 
-    if stages.is_empty() || summary.is_sweep() || summary.ratio_metric != RatioMetric::Bandwidth {
+    if stages.is_empty() || summary.is_sweep() || summary.ratio_metric == RatioMetric::CatchUpBytes {
         return None;
     }
 

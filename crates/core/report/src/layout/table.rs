@@ -106,7 +106,7 @@ impl Cell {
     /// A row's value, which is marked if it failed a threshold.
     pub(crate) fn of(summary: &Summary, row: &Row, metric: Metric) -> Option<Self> {
         let tone = summary.has_failed(row, metric).then_some(Tone::Bad);
-        Some(Self { tone, ..Self::measured(row.metrics.get(metric)?, metric.unit) })
+        Some(Self { tone, ..Self::measured(summary.shown_value(row, metric)?, metric.unit) })
     }
 
     /// A value with its standard deviation.

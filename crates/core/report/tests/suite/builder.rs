@@ -49,20 +49,23 @@ fn error_counts_are_summed_even_over_invalid_runs() {
 }
 
 #[test]
-fn other_metrics_have_the_mean_and_standard_deviation_of_the_valid_runs() {
-    let mut runs = Vec::from([100.0, 400.0, 900.0, 200.0].map(|bandwidth| run("delta", bandwidth)));
-    runs.push(run("delta", 9_000.0).problem(saturated()));
+fn bandwidth_is_the_bytes_of_all_runs_divided_by_their_uptime() {
+    let up =
+        |bandwidth, seconds| run("delta", bandwidth).with(|run| run.details.sending_node_seconds = seconds);
+    let mut runs = vec![up(100.0, 50.0), up(400.0, 10.0), up(900.0, 10.0), up(200.0, 30.0)];
 
-    let all = report(&runs);
-    let bandwidth = value(&all, "bandwidth-mean");
-    assert_eq!((bandwidth.number, all.summary.status), (400.0, Invalid));
+    let bandwidth = value(&report(&runs), "bandwidth-mean");
+    assert_eq!(bandwidth.number, 240.0);
     // The square root of (300² + 0² + 500² + 200²) / 3.
     assert!(bandwidth.stddev.is_some_and(|stddev| (stddev - 355.903).abs() < 0.001), "{bandwidth:?}");
-    assert_eq!(column(&file(&all, "summary.csv"), "bandwidth-mean"), ["400"]);
-    assert_eq!(column(&file(&all, "runs.csv"), "bandwidth-mean"), ["100", "400", "900", "200", ""]);
-
+    assert_eq!(column(&file(&report(&runs), "summary.csv"), "bandwidth-mean"), ["240"]);
     assert_eq!(value(&report(&runs[..1]), "bandwidth-mean"), Value::exact(100.0));
-    assert!(value(&report(&runs[4..]), "bandwidth-mean").is_invalid);
+
+    runs.push(up(9_000.0, 100.0).problem(saturated()));
+    let all = report(&runs);
+    let bandwidth = value(&all, "bandwidth-mean");
+    assert_eq!((bandwidth.number, bandwidth.is_invalid, all.summary.status), (4_620.0, true, Invalid));
+    assert_eq!(column(&file(&all, "runs.csv"), "bandwidth-mean"), ["100", "400", "900", "200", ""]);
 }
 
 #[test]
@@ -84,7 +87,7 @@ fn a_row_describes_its_finished_runs_or_else_the_longest_stopped_one() {
 }
 
 #[test]
-fn tail_percentiles_come_from_the_merged_histogram_or_else_the_worst_run() {
+fn all_statistics_come_from_the_union_of_the_samples() {
     // The runs have a p99 of 100 µs and 900 µs, but the 990th of all 1,000 writes takes 300 µs.
     let mut runs = [
         run("delta", 1.0).writes(&[(900, 100)]),
@@ -93,31 +96,33 @@ fn tail_percentiles_come_from_the_merged_histogram_or_else_the_worst_run() {
     let merged = report(&runs);
     assert_eq!(value(&merged, "convergence-p99"), Value::exact(300e-6));
     assert_eq!(value(&merged, "convergence-max").number, 900e-6);
-    assert_eq!(value(&merged, "convergence-p50").number, 150e-6);
+    assert_eq!(value(&merged, "convergence-p50").number, 100e-6);
+    // (900 × 100 + 80 × 200 + 15 × 300 + 5 × 900) / 1,000
+    assert_eq!(value(&merged, "convergence-mean").number, 115e-6);
     assert_eq!(column(&file(&merged, "summary.csv"), "convergence-p99"), ["0.0003"]);
 
     runs[1].recording.histograms = Histograms::default();
-    assert_eq!(value(&report(&runs), "convergence-p99").number, 900e-6);
+    assert!(!report(&runs).summary.rows[0].metrics.has(metric::CONVERGENCE_P99), "some samples are missing");
 }
 
 #[test]
-fn one_lower_bound_makes_the_aggregate_a_lower_bound() {
+fn a_censored_sample_makes_lower_bounds_of_the_statistics_that_it_could_raise() {
     let runs = [run("delta", 1.0).writes(&[(1, 100)]), run("delta", 1.0).unfinished_write(500)];
-    let report = evaluate(&runs, "convergence < 1s");
-    let values = ["convergence-p50", "convergence-p99"].map(|name| value(&report, name));
-    assert_eq!(values.map(|value| (value.number, value.is_lower_bound)), [(300e-6, true), (500e-6, true)]);
+    let report = evaluate(&runs, "convergence-mean < 1s");
+    let values = ["convergence-p50", "convergence-mean", "convergence-p99"].map(|name| value(&report, name));
+    let expected = [(100e-6, false), (300e-6, true), (500e-6, true)];
+    assert_eq!(values.map(|value| (value.number, value.is_lower_bound)), expected);
     assert_eq!(report.summary.status, Fail);
-    assert!(!file(&report, "summary.csv").contains(",convergence,"));
+    assert!(!file(&report, "summary.csv").contains(",convergence-mean,"));
 }
 
 #[test]
-fn ratios_are_taken_per_seed() {
-    // The mean of 10 and 2. The ratio of the means would be 3.6.
+fn a_ratio_divides_the_figures_of_two_rows() {
     let runs = [run("full", 1_000.0), run("delta", 100.0), run("full", 800.0), run("delta", 400.0)];
-    assert_eq!(ratios(&runs), [Some(6.0), Some(1.0)]);
+    assert_eq!(ratios(&runs), [Some(3.6), Some(1.0)]);
     let headline = report(&runs).summary.headline.expect("a headline");
     assert_eq!((&*headline.subject, &*headline.baseline), ("full", "delta"));
-    assert_eq!((headline.ratio, headline.changed_fraction_per_second), (6.0, 0.02));
+    assert_eq!((headline.ratio, headline.changed_fraction_per_second), (3.6, 0.02));
 }
 
 #[test]
@@ -207,21 +212,15 @@ fn any_threshold_fails_on_lost_data_unless_it_allows_that() {
 
 #[test]
 fn a_latency_with_scheduling_delay_is_marked_but_counts() {
-    let latency = |p50| {
-        run("delta", 1.0).with(|variant| {
-            variant.metrics.set(metric::WRITES, 60);
-
-            variant.metrics.set(metric::CONVERGENCE, Duration::from_micros(p50));
-        })
-    };
+    let latency = |us| run("delta", 1.0).writes(&[(60, us)]);
     let delay =
         Problem { delay_us: Some(70_000), ..Problem::new(Severity::Warning, "scheduling-delay", "Late.") };
     let runs = [latency(10_000), latency(90_000).problem(delay)];
 
-    let mean = value(&report(&runs), "convergence-p50");
-    assert_eq!((mean.number, mean.is_invalid), (0.05, true));
-    assert_eq!(evaluate(&runs, "convergence < 60ms").summary.status, Pass);
-    assert_eq!(evaluate(&runs, "convergence < 40ms").summary.status, Fail);
+    let mean = value(&report(&runs), "convergence-mean");
+    assert!((mean.number - 0.05).abs() < 1e-4 && mean.is_invalid, "{mean:?}");
+    assert_eq!(evaluate(&runs, "convergence-mean < 60ms").summary.status, Pass);
+    assert_eq!(evaluate(&runs, "convergence-mean < 40ms").summary.status, Fail);
 }
 
 #[test]

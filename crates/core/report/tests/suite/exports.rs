@@ -8,7 +8,7 @@ use std::{
 use rumormill_report::{
     Detail, Export, Layout,
     chart::Plot,
-    export::{junit, markdown},
+    export::{KeyColumns, junit, markdown},
     histogram_files, is_export, read_histograms, read_recording, run_files, summary_file_names,
     summary_files,
 };
@@ -103,12 +103,12 @@ fn by_name(files: impl IntoIterator<Item = Export>) -> Files {
 }
 
 fn files_of_run(run: &Run) -> Files {
-    by_name(run_files(run))
+    by_name(run_files(run, &KeyColumns::default()))
 }
 
 fn files_of_summary(report: &Report) -> Files {
     let histograms = histogram_files(&report.summary, report.histograms.iter().cloned());
-    by_name(histograms.chain(summary_files(report, &Layout::new(report, Detail::Summary))))
+    by_name(histograms.into_iter().chain(summary_files(report, &Layout::new(report, Detail::Summary))))
 }
 
 /// Every file, text and chart that can be generated from a run.

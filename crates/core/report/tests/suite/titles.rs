@@ -220,9 +220,10 @@ fn only_a_pass_is_green() {
 }
 
 #[test]
-fn a_parameter_goes_to_the_value_whose_figures_are_furthest_from_its_first() {
+fn a_trend_is_claimed_only_if_every_point_follows_it() {
     for (bandwidths, expected) in [
-        ([500.0, 100.0, 490.0], "From fanout 1 to 2, bandwidth falls from 500 B/s to 100 B/s"),
+        ([500.0, 300.0, 100.0], "From fanout 1 to 3, bandwidth falls from 500 B/s to 100 B/s"),
+        ([500.0, 100.0, 490.0], "Bandwidth ranges from 100 B/s (fanout 2) to 500 B/s (fanout 1)"),
         ([500.0, 505.0, 510.0], "From fanout 1 to 3, bandwidth stays within 5% (500 B/s and 510 B/s)"),
         ([500.0, 510.0, 505.0], "Bandwidth ranges from 500 B/s (fanout 1) to 510 B/s (fanout 2)"),
     ] {

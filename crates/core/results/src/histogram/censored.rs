@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::{Histogram, Statistic, Value, histogram::MAX_US};
+use crate::{Histogram, SampleCount, Statistic, Value, histogram::MAX_US};
 
 /// Relative error up to which a percentile counts as known.
 const PRECISION: f64 = 0.01;
@@ -10,11 +10,12 @@ const PRECISION: f64 = 0.01;
 /// A latency histogram that also counts events still outstanding at the end of the run.
 ///
 /// Dropping those would make a slow protocol look fast, because only its quickest events would be recorded.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub struct CensoredHistogram {
     /// The events that happened.
     pub observed: Histogram,
-    pub(crate) censored: Histogram,
+    /// How long the others had been outstanding.
+    pub censored: Histogram,
 }
 
 impl CensoredHistogram {
@@ -40,6 +41,11 @@ impl CensoredHistogram {
     /// The number of events that happened.
     pub fn count(&self) -> u64 {
         self.observed.count()
+    }
+
+    /// The number of samples of each kind.
+    pub fn counts(&self) -> SampleCount {
+        SampleCount { observed: self.observed.count(), missing: self.censored.count() }
     }
 
     /// Combines observed and censored samples, so every percentile is a lower bound on the true one.

@@ -67,7 +67,7 @@ metrics! {
         /// Fault-free bandwidth, mean
         BANDWIDTH_FAULT_FREE = "bandwidth-fault-free", Rate, Scalar, Lower, Mean, Detail;
         /// TCP bandwidth (the rest is UDP)
-        TCP = "tcp", Rate, Scalar, Lower, Mean, Listed;
+        TCP = "tcp", Rate, Scalar, Lower, Weighted, Listed;
         /// Bandwidth (sent per node), p99 over nodes
         BANDWIDTH_NODE_P99 = "bandwidth-node-p99", Rate, Scalar, Lower, Max, Listed;
         /// Bandwidth (sent per node), max over nodes
@@ -79,22 +79,22 @@ metrics! {
         #[noun("cluster-wide bandwidth")]
         BANDWIDTH_CLUSTER = "bandwidth-cluster", Rate, Scalar, Lower, Mean, Main;
         /// Message payload
-        PAYLOAD = "payload", Rate, Scalar, Lower, Mean, Detail needs MESSAGES;
+        PAYLOAD = "payload", Rate, Scalar, Lower, Weighted, Detail needs MESSAGES;
         /// Bandwidth saved by zstd
         ZSTD_SAVED = "zstd-saved", Fraction, Scalar, Higher, Mean, Main;
         /// IP packets per node per second
         #[noun("the packet rate")]
-        PACKETS = "packets", Plain, Scalar, Lower, Mean, Main;
+        PACKETS = "packets", Plain, Scalar, Lower, Weighted, Main;
         /// Messages per node per second
         #[noun("the message rate")]
-        MESSAGES = "messages", Plain, Scalar, Lower, Mean, Main needs MESSAGES;
+        MESSAGES = "messages", Plain, Scalar, Lower, Weighted, Main needs MESSAGES;
         /// Copies per delivery
         WRITE_COPIES = "write-copies", Precise, Scalar, Lower, Mean, Listed;
         /// Duplicates per delivery
         #[noun("the number of duplicates per delivery")]
         DUPLICATES = "duplicates", Precise, Scalar, Lower, Mean, Main;
         /// Control messages per write
-        CONTROL_MESSAGES = "control-messages", Plain, Scalar, Lower, Mean, Listed needs MESSAGE_DETAILS;
+        CONTROL_MESSAGES = "control-messages", Plain, Scalar, Lower, Weighted, Listed needs MESSAGE_DETAILS;
         /// Total bytes sent
         BANDWIDTH_TOTAL = "bandwidth-total", Bytes, Scalar, Lower, Mean, Detail;
         /// Cluster-wide cross-zone bandwidth
@@ -109,7 +109,7 @@ metrics! {
 
     MessageTypes, Bytes {
         /// Sent for
-        BANDWIDTH_FOR = "bandwidth-for", Rate, PerMessageType, Lower, Mean, Detail;
+        BANDWIDTH_FOR = "bandwidth-for", Rate, PerMessageType, Lower, Weighted, Detail;
     }
 
     Convergence, Facts {
@@ -247,30 +247,30 @@ metrics! {
         /// Catch-up time
         #[noun("catch-up time")]
         #[featured("catch-up", "time p50")]
-        CATCH_UP = "catch-up", Seconds, Distribution, Lower, Mean, Main needs CATCH_UP => TTest;
+        CATCH_UP = "catch-up", Seconds, Distribution, Lower, Merged, Main needs CATCH_UP => TTest;
         /// Catch-up traffic per node
         #[noun("catch-up traffic")]
         #[featured("catch-up", "bytes p50")]
-        CATCH_UP_BYTES = "catch-up-bytes", Bytes, Distribution, Lower, Mean, Main needs CATCH_UP => TTest;
+        CATCH_UP_BYTES = "catch-up-bytes", Bytes, Distribution, Lower, Merged, Main needs CATCH_UP => TTest;
     }
 
     Churn, Times {
         /// Time considered dead in a restart
         #[noun("time considered dead")]
         #[featured("time considered", "dead p50")]
-        RESTART_MISSING = "restart-missing", Seconds, Distribution, Neither, Mean, Listed needs CHURN;
+        RESTART_MISSING = "restart-missing", Seconds, Distribution, Neither, Merged, Listed needs CHURN;
         /// Join propagation latency
         #[noun("join propagation")]
         #[featured("join known", "to all p50")]
-        JOIN_PROPAGATION = "join-propagation", Seconds, Distribution, Lower, Mean, Main needs CHURN => Shift;
+        JOIN_PROPAGATION = "join-propagation", Seconds, Distribution, Lower, Merged, Main needs CHURN => Shift;
         /// Member discovery time after a join
         #[noun("member discovery")]
         #[featured("member", "discovery p50")]
-        JOIN_DISCOVERY = "join-discovery", Seconds, Distribution, Lower, Mean, Listed needs CHURN;
+        JOIN_DISCOVERY = "join-discovery", Seconds, Distribution, Lower, Merged, Listed needs CHURN;
         /// Leave propagation latency
         #[noun("leave propagation")]
         #[featured("leave known", "to all p50")]
-        LEAVE_PROPAGATION = "leave-propagation", Seconds, Distribution, Lower, Mean, Listed needs CHURN
+        LEAVE_PROPAGATION = "leave-propagation", Seconds, Distribution, Lower, Merged, Listed needs CHURN
             => Shift;
     }
 
@@ -291,7 +291,7 @@ metrics! {
         /// Election latency
         #[noun("election latency")]
         #[featured("election", "latency p50")]
-        ELECTION_LATENCY = "election-latency", Seconds, Distribution, Lower, Mean, Listed redefined 2 => TTest;
+        ELECTION_LATENCY = "election-latency", Seconds, Distribution, Lower, Merged, Listed redefined 2 => TTest;
         /// Time without a leader
         #[noun("time without a leader")]
         #[featured("time without", "a leader")]
@@ -310,7 +310,7 @@ metrics! {
         /// Decision latency (all nodes)
         #[noun("decision latency")]
         #[featured("decision", "p50")]
-        DECISION = "decision", Seconds, Distribution, Lower, Mean, Listed => TTest;
+        DECISION = "decision", Seconds, Distribution, Lower, Merged, Listed => TTest;
         /// Slots with conflicting decisions
         #[counts("conflicting decision", "conflicting decisions")]
         #[featured("conflicting", "decisions")]

@@ -1,4 +1,4 @@
-//! The parts of a run that aren't metrics. They feed warnings, charts and `hunt`, and are never aggregated.
+//! The parts of a run that aren't metrics. They feed warnings, charts and `hunt`, and have no value for a row.
 
 use std::collections::BTreeMap;
 
@@ -70,6 +70,8 @@ pub struct Details {
     /// The fraction of the true bandwidth that may be missing because values repeat, or 0 below 10%.
     pub repeated_values_error: f64,
 
+    /// The combined uptime of the nodes, which is the divisor of `bandwidth-mean`.
+    pub sending_node_seconds: f64,
     /// Nodes that knew all members and had their connections at the end of the boot.
     pub booted_nodes: u64,
     /// Nodes that joined after the boot.

@@ -13,6 +13,9 @@ pub struct Evidence {
     /// The ID of the node behind `bandwidth-node-max`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub busiest_node: Option<u32>,
+    /// Whether that node is a seed, in a scenario whose nodes use their seeds.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_busiest_node_seed: bool,
     /// One of the writes that `undelivered` counts.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub undelivered_write: Option<WriteExample>,

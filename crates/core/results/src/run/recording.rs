@@ -1,17 +1,23 @@
 //! Detailed run data that is saved alongside `result.json`.
 
-use crate::{Histogram, Histograms, Peak, Phase, SeriesInterval};
+use std::time::Duration;
+
+use crate::{Histogram, Histograms, OutageOutcome, Peak, Phase, SeriesInterval, WriteOutcome};
 
 /// The bulk data of a run. Only the histograms and the time series are read back from its files.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Recording {
     /// The samples behind the distributions.
     pub histograms: Histograms,
+    /// The measured writes in chronological order, thinned evenly to at most [`MAX_LISTED_SAMPLES`].
+    pub writes: Vec<WriteRecord>,
+    /// The same for the crashes and restarts that were timed.
+    pub crashes: Vec<CrashRecord>,
     /// The convergence latency in each stage.
     pub stage_histograms: Vec<Histogram>,
     /// The time series.
     pub series: Vec<SeriesInterval>,
-    /// The busiest node in each second of the measured phase, or in each few seconds of a very long one.
+    /// The peak of each second of the measured phase, or in each few seconds of a very long one.
     pub peaks: Vec<Peak>,
     /// `None` if the nodes don't report writes.
     pub outstanding: Option<OutstandingDeliveries>,
@@ -68,6 +74,39 @@ impl Recording {
             }
         }
     }
+}
+
+/// The most writes that a run lists one by one, and likewise the most crashes.
+pub const MAX_LISTED_SAMPLES: usize = 100_000;
+
+/// One measured write.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct WriteRecord {
+    /// When its latency starts, in microseconds since the start of the measured phase.
+    pub at_us: i64,
+    /// The writer's ID.
+    pub node: u32,
+    /// Keys are numbered in the order of their first listed write, because the names in a trace are private.
+    pub key: u32,
+    /// The size of its value, which is 0 for a delete.
+    pub value_bytes: usize,
+    /// Its sample of `convergence`, which may be censored. `None` if it was lost, or no node had to receive it.
+    pub latency: Option<Duration>,
+    /// What became of it.
+    pub outcome: WriteOutcome,
+}
+
+/// One crash, or a restart that was long enough to time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct CrashRecord {
+    /// Microseconds since the start of the measured phase.
+    pub at_us: i64,
+    /// The ID of the node that went down.
+    pub node: u32,
+    /// Its sample of `detection`, which is censored unless it was detected. `None` if nodes have partial views.
+    pub latency: Option<Duration>,
+    /// What came of it.
+    pub outcome: OutageOutcome,
 }
 
 /// How many deliveries of measured writes were due over time. Those of undelivered and lost writes stay due.

@@ -6,15 +6,13 @@ use std::{
 };
 
 use super::{
-    aggregate::{MergedHistograms, aggregate},
+    aggregate::{Pool, RunMetrics, aggregate},
     drift::Trends,
 };
 use crate::{
-    CheapestPassing, Difference, Headline, Histograms, Invocation, Metric, Metrics, Point, Problem,
-    RatioMetric, Report, Row, Run, RunEntry, Setup, Status, Summary, Threshold, Verdict, VerdictStatus, code,
-    merge_warnings,
-    metric::{self, mean},
-    warning::SEVERE_ERROR,
+    CheapestPassing, Difference, Headline, Histograms, Invocation, Metric, Point, Problem, RatioMetric,
+    Report, Row, Run, RunEntry, Setup, Status, Summary, Threshold, Verdict, VerdictStatus, code,
+    merge_warnings, metric, warning::SEVERE_ERROR,
 };
 
 /// The maximum length of a row's name in a file name.
@@ -37,8 +35,8 @@ pub struct SummaryBuilder {
     pub thresholds: Vec<Threshold>,
     /// The rows to compare with. Without them, the summary has no ratios.
     pub reference: Option<RatioVariants>,
-    /// What the ratios compare. They fall back to bandwidth if no row has this metric.
-    pub ratio_metric: RatioMetric,
+    /// Whether the scenario is about one node that catches up, so that its traffic is the cost.
+    pub is_single_catch_up: bool,
     /// See [`Summary::is_simulated_by_default`].
     pub is_simulated_by_default: bool,
     /// The summary without aggregates and run metrics.
@@ -54,7 +52,7 @@ struct RowData {
     runs: Vec<usize>,
     /// The largest [`coverage`] of its runs. Only the runs that have it count.
     coverage: f64,
-    histograms: MergedHistograms,
+    pool: Pool,
     trends: Trends,
     first_run: Option<Run>,
     /// The largest fraction of a run's traffic that may be missing because values repeat.
@@ -66,7 +64,7 @@ struct RowData {
 struct RunData {
     row: usize,
     verdict: Verdict,
-    metrics: Option<Metrics>,
+    measured: Option<RunMetrics>,
     coverage: f64,
 }
 
@@ -104,7 +102,7 @@ impl SummaryBuilder {
             runs.push(RunData {
                 row,
                 verdict: Verdict::from_iter([Problem::not_started()]),
-                metrics: None,
+                measured: None,
                 coverage: 0.0,
             });
             let repetition = rows[row].runs.len() as u64;
@@ -132,7 +130,7 @@ impl SummaryBuilder {
     pub fn add(&mut self, index: usize, run: &Run) {
         let data = &mut self.runs[index];
         data.verdict = run.verdict.clone();
-        data.metrics = Some(run.metrics.clone());
+        data.measured = Some(RunMetrics::new(run));
         data.coverage = coverage(run);
 
         let entry = &mut self.outline.runs[index];
@@ -166,7 +164,7 @@ impl SummaryBuilder {
             row.stages.clone_from(&run.details.stages);
         }
 
-        data.histograms.add(run);
+        data.pool.add(run);
         data.trends.add(run);
         data.values_error = data.values_error.max(run.details.repeated_values_error);
         // A denominator that is a third too low already inflates a ratio by half.
@@ -190,9 +188,9 @@ impl SummaryBuilder {
         }
     }
 
-    /// The merged histograms of each row.
+    /// The pooled samples of each row.
     pub fn histograms(&self) -> impl Iterator<Item = Histograms> {
-        self.rows.iter().map(|row| row.histograms.expand())
+        self.rows.iter().map(|row| row.pool.histograms())
     }
 
     /// The summary with the data for its charts.
@@ -220,7 +218,7 @@ impl SummaryBuilder {
         for ((run, data), verdict) in summary.runs.iter_mut().zip(&self.runs).zip(&verdicts) {
             run.warnings.clone_from(&verdict.warnings);
             for &metric in &listed {
-                run.metrics.replace(metric, data.metrics.as_ref().and_then(|metrics| metrics.get(metric)));
+                run.metrics.replace(metric, data.measured.as_ref().and_then(|run| run.metrics.get(metric)));
             }
         }
 
@@ -228,10 +226,10 @@ impl SummaryBuilder {
         for (row, data) in summary.rows.iter_mut().zip(&self.rows) {
             let runs = data.runs.iter().map(|&index| &self.runs[index]);
             let counted = runs.filter(|run| run.coverage == data.coverage);
-            let values: Vec<_> = counted.filter_map(|run| run.metrics.as_ref()).collect();
+            let values: Vec<_> = counted.filter_map(|run| run.measured.as_ref()).collect();
             row.status =
                 data.runs.iter().map(|&index| summary.runs[index].status()).max().unwrap_or_default();
-            row.metrics = aggregate(&values, &data.histograms, row.status != Status::Invalid);
+            row.metrics = aggregate(&values, &data.pool);
 
             let own = data.runs.iter().map(|&index| &verdicts[index]);
             let problems = own.clone().flat_map(|verdict| &verdict.warnings);
@@ -242,11 +240,9 @@ impl SummaryBuilder {
 
         summary.thresholds = crate::threshold::evaluate_all(&self.thresholds, &mut summary.rows);
         summary.status = summary.rows.iter().map(|row| row.status).max().unwrap_or(Status::Invalid);
+        summary.ratio_metric = RatioMetric::choose(&summary.rows, self.is_single_catch_up);
         summary.cheapest_passing = self.cheapest_passing(&summary);
 
-        if summary.rows.iter().any(|row| row.metrics.has(self.ratio_metric.metric())) {
-            summary.ratio_metric = self.ratio_metric;
-        }
         if let Some(reference) = self.reference
             && summary.rows.len() > 1
         {
@@ -286,9 +282,9 @@ impl SummaryBuilder {
 
         let passing =
             (0..rows.len()).filter(|&index| rows[index].status == Status::Pass && rows[index].is_healthy());
-        let bandwidths =
-            passing.filter_map(|index| Some((rows[index].metrics.valid(metric::BANDWIDTH)?.number, index)));
-        let Some((_, cheapest)) = bandwidths.min_by(|left, right| left.0.total_cmp(&right.0)) else {
+        let cost = summary.ratio_metric.metric();
+        let costs = passing.filter_map(|index| Some((rows[index].metrics.valid(cost)?.number, index)));
+        let Some((_, cheapest)) = costs.min_by(|left, right| left.0.total_cmp(&right.0)) else {
             return Some(CheapestPassing { row: None });
         };
 
@@ -345,7 +341,7 @@ impl SummaryBuilder {
         })
     }
 
-    /// The mean of the per-seed ratios, or `None` if either row's traffic can't be taken at face value.
+    /// The quotient of two rows' costs, or `None` if either row's traffic can't be taken at face value.
     fn ratio(&self, metric: RatioMetric, rows: &[Row], numerator: usize, denominator: usize) -> Option<f64> {
         if !self.is_fit(rows, numerator)
             || !self.is_fit(rows, denominator)
@@ -355,11 +351,8 @@ impl SummaryBuilder {
             return None;
         }
 
-        let traffic = |run: &usize| self.runs[*run].metrics.as_ref()?.exact(metric.metric());
-        let pairs = self.rows[numerator].runs.iter().zip(&self.rows[denominator].runs);
-        let ratios: Vec<f64> =
-            pairs.map(|(above, below)| Some(traffic(above)? / traffic(below)?)).collect::<Option<_>>()?;
-        Some(mean(&ratios).0).filter(|ratio| ratio.is_finite())
+        let cost = |row: usize| rows[row].metrics.exact(metric.metric());
+        Some(cost(numerator)? / cost(denominator)?).filter(|ratio| ratio.is_finite())
     }
 }
 

@@ -1,6 +1,6 @@
 //! Whether a row's mean bandwidth hides a node that sends far more.
 
-use crate::{Conditions, Metrics, Row, Summary, metric, significance::SIGNIFICANCE};
+use crate::{Conditions, Metrics, Row, RunEntry, Summary, metric, significance::SIGNIFICANCE};
 
 /// A hub sends at least this multiple of the mean. The inner nodes of a spanning tree send about three times as much.
 const MIN_HUB_FACTOR: f64 = 4.0;
@@ -8,16 +8,41 @@ const MIN_HUB_FACTOR: f64 = 4.0;
 /// The same for a node that sends most of the bytes, which in a tiny cluster takes little.
 const MIN_MAJORITY_FACTOR: f64 = 3.0;
 
+/// Above this multiple of the mean, a node is a hub even if a single burst in a single run made it one.
+const OUTSIZED_FACTOR: f64 = 10.0;
+
+/// The busiest node of a row, if the mean bandwidth doesn't describe it.
+#[derive(Clone, Copy, Debug)]
+pub struct Hub<'a> {
+    /// The row.
+    pub row: &'a Row,
+    /// The run in which it sent the most, whose evidence names it.
+    pub run: &'a RunEntry,
+    /// Its bandwidth as a multiple of the row's mean.
+    pub factor: f64,
+}
+
+impl Hub<'_> {
+    /// Whether it sends so much that a summary must name it, whatever that is about.
+    pub fn is_outsized(&self) -> bool {
+        self.factor > OUTSIZED_FACTOR
+    }
+}
+
 impl Summary {
-    /// Whether the busiest node of a row stands out by more than luck, in most of its runs.
-    pub fn has_hub(&self, row: &Row) -> bool {
-        let least = MIN_MAJORITY_FACTOR * row.metrics.or_zero(metric::BANDWIDTH);
-        let Some(cluster) = row.cluster().filter(|_| row.metrics.or_zero(metric::BANDWIDTH_NODE_MAX) > least)
-        else {
-            return false;
-        };
+    /// The busiest node of a row, if it is outsized, or stands out by more than luck in most runs.
+    pub fn hub<'a>(&'a self, row: &'a Row) -> Option<Hub<'a>> {
+        let factor =
+            row.metrics.number(metric::BANDWIDTH_NODE_MAX)? / row.metrics.number(metric::BANDWIDTH)?;
+        if factor.is_nan() || factor <= MIN_MAJORITY_FACTOR {
+            return None;
+        }
+
+        let cluster = row.cluster()?;
+        let hub = Hub { row, run: self.worst_run(row, metric::BANDWIDTH_NODE_MAX)?, factor };
         let runs = self.runs_of(row);
-        2 * runs.iter().filter(|run| has_hub(&run.metrics, cluster) == Some(true)).count() > runs.len()
+        let runs_with_hub = runs.iter().filter(|run| has_hub(&run.metrics, cluster) == Some(true)).count();
+        (hub.is_outsized() || 2 * runs_with_hub > runs.len()).then_some(hub)
     }
 }
 

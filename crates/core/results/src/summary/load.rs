@@ -6,7 +6,10 @@ use itertools::Itertools;
 use rumormill_scenario::Setting;
 use serde::{Deserialize, Serialize};
 
-use crate::{Bottleneck, LimitCause, Metric, Point, Row, Status, Summary, Value, metric, units::write_rate};
+use crate::{
+    Bottleneck, LimitCause, Metric, MetricGroup, Point, Row, Status, Summary, Value, metric,
+    units::write_rate,
+};
 
 /// The load test of one variant at one sweep point. Rates are in writes per second.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -182,10 +185,15 @@ impl LoadResult {
         self.status.is_valid().then_some(cause)
     }
 
-    /// The sustained rate without its unit, with `≥` before a lower bound.
+    /// The sustained rate, as [`show_rate`](Self::show_rate) formats it.
     pub fn show_sustained(&self) -> String {
-        let bound = if self.sustained > 0.0 && self.is_lower_bound() { "≥ " } else { "" };
-        format!("{bound}{}", write_rate(self.sustained))
+        self.show_rate(self.sustained)
+    }
+
+    /// One of its rates without the unit, with `≥` before a lower bound.
+    pub fn show_rate(&self, rate: f64) -> String {
+        let bound = if rate > 0.0 && self.is_lower_bound() { "≥ " } else { "" };
+        format!("{bound}{}", write_rate(rate))
     }
 }
 
@@ -193,6 +201,25 @@ impl Summary {
     /// The last step at the rate that a test reports.
     pub fn reported_step(&self, test: &LoadResult) -> Option<&Row> {
         self.rows.get(test.row?)
+    }
+
+    /// A row's value as tables and charts show it. Under overload, latency grows for as long as a step lasts, so a
+    /// failed step that was shorter than the reported one only has a lower bound.
+    pub fn shown_value(&self, row: &Row, metric: Metric) -> Option<Value> {
+        let value = row.metrics.get(metric)?;
+        let is_convergence = metric.is_latency() && metric.group == MetricGroup::Convergence;
+        Some(Value {
+            is_lower_bound: value.is_lower_bound || is_convergence && self.is_cut_short(row),
+            ..value
+        })
+    }
+
+    fn is_cut_short(&self, row: &Row) -> bool {
+        let Some(step) = row.step.as_ref().filter(|step| !step.has_passed()) else { return false };
+        let reported = self.load_tests().get(step.test).and_then(|test| self.reported_step(test));
+        let clusters = row.cluster().zip(reported.and_then(Row::cluster));
+        // Real time adds a few milliseconds to either.
+        clusters.is_some_and(|(own, usual)| own.measured_seconds + 0.5 < usual.measured_seconds)
     }
 
     /// The rate of the links in bit/s, if they are all alike and limit every test.

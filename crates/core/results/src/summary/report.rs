@@ -2,7 +2,7 @@
 
 use std::{cmp::Reverse, collections::BTreeMap};
 
-use crate::{Histograms, Row, Run, RunEntry, Status, Summary, SummaryKind, metric};
+use crate::{Histograms, Run, Status, Summary, SummaryKind};
 
 /// The charts of more rows wouldn't fit in a report.
 const MAX_CHARTED_ROWS: usize = 100;
@@ -12,7 +12,7 @@ const MAX_CHARTED_ROWS: usize = 100;
 pub struct Report {
     /// The summary.
     pub summary: Summary,
-    /// The merged histograms of each row, if it [shows them](Summary::shows_histograms) side by side.
+    /// The pooled samples of each row, if it [shows them](Summary::shows_histograms) side by side.
     pub histograms: Vec<Histograms>,
     /// The finished runs for the first seed, unless it is a sweep.
     pub first_runs: Vec<Run>,
@@ -25,10 +25,12 @@ pub struct Report {
 /// What the page of one row shows besides its metrics. Either part is missing if its files are.
 #[derive(Clone, Debug, Default)]
 pub struct RowCharts {
-    /// The main histograms, merged across its runs.
+    /// The pooled samples of the main distributions.
     pub histograms: Histograms,
-    /// Its [`shown_run`](Summary::shown_run), with the time series.
+    /// The run that stands for it, with the time series.
     pub run: Option<Run>,
+    /// Which run that is and why, if the row has several.
+    pub choice: String,
 }
 
 impl Summary {
@@ -53,14 +55,12 @@ impl Summary {
     }
 
     /// The indexes of the rows that get charts of their own, starting with those that a reader is most likely to open.
-    /// A single row only needs them if its first run may not show what went wrong.
+    /// A single row only needs them if it has several runs to choose from.
     pub fn charted_rows(&self) -> Vec<usize> {
         let mut indexes = self.shown_rows();
         indexes.retain(|&index| {
-            let row = &self.rows[index];
-            let has_failed =
-                self.has_failed(row, metric::BANDWIDTH_MAX) || row.metrics.count(metric::UNDELIVERED) > 0;
-            self.kind != SummaryKind::Diff && row.samples.runs > 0 && (self.has_row_pages() || has_failed)
+            let runs = self.rows[index].samples.runs;
+            self.kind != SummaryKind::Diff && runs > 0 && (self.has_row_pages() || runs > 1)
         });
         indexes.sort_by_cached_key(|&index| {
             let row = &self.rows[index];
@@ -70,32 +70,23 @@ impl Summary {
         indexes.truncate(MAX_CHARTED_ROWS);
         indexes
     }
-
-    /// The run whose timeline stands for a row: the one with the highest peak, or with the most undelivered writes.
-    pub fn shown_run(&self, row: &Row) -> Option<&RunEntry> {
-        let is_about_writes =
-            row.metrics.count(metric::UNDELIVERED) > 0 && !self.has_failed(row, metric::BANDWIDTH_MAX);
-        self.worst_run(row, if is_about_writes { metric::UNDELIVERED } else { metric::BANDWIDTH_MAX })
-    }
 }
 
 impl Report {
     /// Whether the data for all charts is present. It isn't if files of a saved result were deleted.
     pub fn has_all_chart_data(&self) -> bool {
-        let has_series = |Run { recording, .. }: &Run| {
-            !recording.series.is_empty() && recording.histograms.iter().next().is_some()
-        };
+        let has_series =
+            |Run { recording, .. }: &Run| !recording.series.is_empty() && !recording.histograms.is_empty();
         // An invalid row may have had none to begin with.
         let has_histograms = self.histograms.iter().zip(&self.summary.rows).all(|(all, row)| {
-            all.iter().next().is_some() || row.status == Status::Invalid && self.summary.is_conclusive()
+            !all.is_empty() || row.status == Status::Invalid && self.summary.is_conclusive()
         });
 
         let has_timeline =
             self.first_runs.iter().filter(|run| has_series(run)).count() == self.summary.rows.len();
         let has_row_charts = self.row_charts.iter().all(|(&index, charts)| {
             let has_run = charts.run.as_ref().is_some_and(|run| !run.recording.series.is_empty());
-            has_run && charts.histograms.iter().next().is_some()
-                || !self.summary.rows[index].status.is_valid()
+            has_run && !charts.histograms.is_empty() || !self.summary.rows[index].status.is_valid()
         });
         has_histograms && has_row_charts && (has_timeline || self.summary.is_sweep())
     }

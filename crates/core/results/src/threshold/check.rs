@@ -57,6 +57,14 @@ impl ThresholdResult {
         self.checks.iter().any(Check::has_failed)
     }
 
+    /// The failed check that is furthest on the wrong side, among the selected ones. Those without a value come last.
+    pub fn worst_failure(&self, is_selected: impl Fn(&Check) -> bool) -> Option<&Check> {
+        let sign = if self.parsed().is_none_or(|threshold| threshold.is_upper) { -1.0 } else { 1.0 };
+        let margin = |check: &Check| check.value.map_or(f64::INFINITY, |value| sign * value);
+        let failed = self.checks.iter().filter(|check| !check.passed && is_selected(check));
+        failed.min_by(|left, right| margin(left).total_cmp(&margin(right)))
+    }
+
     /// Why this is checked although the user didn't ask for it, and how to relax it. Otherwise empty.
     pub fn explanation(&self) -> String {
         match self.parsed() {

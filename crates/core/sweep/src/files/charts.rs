@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use rumormill_protocol::Error;
-use rumormill_report::{read_main_histograms, read_series};
+use rumormill_report::{Answer, read_main_histograms, read_series};
 use rumormill_results::{Report, RowCharts, Run};
 
 use super::{
@@ -17,6 +17,7 @@ use super::{
 pub fn load_row_charts(report: &mut Report, directory: &Path) -> Vec<Error> {
     let summary = &report.summary;
     let stems = summary.file_stems();
+    let answer = Answer::new(summary);
     let mut errors = Vec::new();
 
     for index in summary.charted_rows() {
@@ -26,8 +27,11 @@ pub fn load_row_charts(report: &mut Report, directory: &Path) -> Vec<Error> {
             Err(error) => errors.push(Error::input(format!("in {}: {error}", directory.display()))),
         }
 
-        let run_directory = summary.shown_run(&summary.rows[index]).map(|run| directory.join(&run.directory));
-        if let Some(path) = run_directory.filter(|path| path.join(RESULT).exists()) {
+        if let Some(shown) = answer.shown_run(&summary.rows[index])
+            && let path = directory.join(&shown.run.directory)
+            && path.join(RESULT).exists()
+        {
+            charts.choice = shown.choice;
             match read_run(&path) {
                 Ok(run) => charts.run = Some(run),
                 Err(error) => errors.push(error.context(format!("in {}", path.display()))),

@@ -10,7 +10,10 @@ use std::{
 };
 
 use rumormill_protocol::Error;
-use rumormill_report::{Export, export};
+use rumormill_report::{
+    Export,
+    export::{self, KeyColumns},
+};
 use rumormill_results::{Run, Summary};
 
 use super::{
@@ -38,9 +41,9 @@ fn replacement(directory: &Path) -> Option<PathBuf> {
 }
 
 /// The files of a run's directory.
-pub fn run_files(run: &Run) -> Vec<Export> {
+pub fn run_files(run: &Run, keys: &KeyColumns) -> Vec<Export> {
     let mut files = vec![Export::new(SCENARIO, format!("repetitions = 1\n{}", run.origin.scenario_toml))];
-    files.extend(rumormill_report::run_files(run));
+    files.extend(rumormill_report::run_files(run, keys));
     files.push(Export::new(RESULT, export::json(run)));
     files
 }
@@ -53,10 +56,15 @@ pub(crate) fn stage(parent: &RunDirectory, files: Vec<Export>) -> Result<RunDire
 }
 
 /// Saves a run in the subdirectory `name`. `result.json` is moved into place last, so its presence means that
-/// the other files are complete. Nothing changes them afterward.
-pub(crate) fn save_run(out_dir: &RunDirectory, name: &str, run: &Run) -> Result<(), Error> {
+/// the other files are complete. Only their labels can change afterward.
+pub(crate) fn save_run(
+    out_dir: &RunDirectory,
+    name: &str,
+    run: &Run,
+    keys: &KeyColumns,
+) -> Result<(), Error> {
     tracing::info!(directory = name, status = ?run.verdict.status, "saving the result");
-    let staged = stage(out_dir, run_files(run))?;
+    let staged = stage(out_dir, run_files(run, keys))?;
 
     let target =
         confined::safe_join(out_dir.path(), name).map_err(|error| failed("failed to save a run", &error))?;

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, fs, path::Path};
 
 use itertools::Itertools;
 use regex_lite::Regex;
-use rumormill_report::{Detail, Layout, run_files, summary_files};
+use rumormill_report::{Detail, Layout, export::KeyColumns, histogram_files, run_files, summary_files};
 use rumormill_results::{Metric, Report};
 
 use super::releases;
@@ -120,9 +120,10 @@ fn columns() -> Vec<String> {
         sample.peak_rss_bytes = Some(1);
     }
 
-    let mut files = run_files(&run);
+    let mut files = run_files(&run, &KeyColumns::default());
     let report = Report::from(run);
     files.extend(summary_files(&report, &Layout::new(&report, Detail::Summary)));
+    files.extend(histogram_files(&report.summary, report.histograms.iter().cloned()));
 
     let mut names = Vec::new();
     for file in files.iter().filter(|file| file.name.ends_with(".csv")) {

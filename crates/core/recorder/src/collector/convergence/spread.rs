@@ -1,5 +1,7 @@
 //! Aggregates delivery latencies into histograms.
 
+use std::time::Duration;
+
 use rumormill_protocol::Time;
 use rumormill_results::{CensoredHistogram, Histogram, Run, metric};
 
@@ -37,8 +39,9 @@ impl WriteSpread {
         }
     }
 
-    /// Adds a measured write. Outstanding deliveries are censored at `now`.
-    pub(super) fn add(&mut self, reach: &WriteCoverage<'_>, now: Time) {
+    /// Adds a measured write, and returns its sample of `convergence` if it has receivers. Outstanding deliveries are
+    /// censored at `now`.
+    pub(super) fn add(&mut self, reach: &WriteCoverage<'_>, now: Time) -> Option<Duration> {
         let waited = now - reach.scheduled_at;
         let deliveries = reach.deliveries();
         let missing = deliveries.missing_nodes.len();
@@ -56,7 +59,7 @@ impl WriteSpread {
         }
 
         if awaited == 0 {
-            return;
+            return None;
         }
 
         // Selecting one rank is several times as fast as sorting.
@@ -67,11 +70,14 @@ impl WriteSpread {
         } else {
             self.reach_99.record_censored(waited);
         }
-        match reach.completed() {
-            Some(at) => self.reach_all.record_observed(at - reach.scheduled_at),
+        self.over_time.add(reach.scheduled_at, deliveries.times.len() as f64 / awaited as f64);
+
+        let latency = reach.completed().map(|at| at - reach.scheduled_at);
+        match latency {
+            Some(latency) => self.reach_all.record_observed(latency),
             None => self.reach_all.record_censored(waited),
         }
-        self.over_time.add(reach.scheduled_at, deliveries.times.len() as f64 / awaited as f64);
+        Some(latency.unwrap_or(waited))
     }
 
     /// Adds a measured write that no live node can get anymore.

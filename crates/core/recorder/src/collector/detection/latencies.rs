@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use rumormill_protocol::{NodeId, NodeSet, Time};
-use rumormill_results::{CensoredHistogram, Run, metric};
+use rumormill_results::{CensoredHistogram, CrashRecord, MAX_LISTED_SAMPLES, Run, metric};
+
+use crate::collector::even_sample::EvenSample;
 
 const NEVER: Time = Time(u64::MAX);
 
@@ -70,11 +72,14 @@ pub(crate) struct DetectionLatencies {
     first_dead: CensoredHistogram,
     all_dead: CensoredHistogram,
     per_observer: CensoredHistogram,
+    listed: EvenSample<CrashRecord>,
+    /// The crashes that were offered to that list.
+    crash_count: u64,
 }
 
 impl DetectionLatencies {
-    /// Adds a crash that `awaited` observers still hadn't noticed after `waited`.
-    pub(super) fn add(&mut self, crash: &Crash, awaited: usize, waited: Duration) {
+    /// Adds a crash that `awaited` observers still hadn't noticed after `waited`, and returns its sample of `detection`.
+    pub(super) fn add(&mut self, crash: &Crash, awaited: usize, waited: Duration) -> Duration {
         let first_dead_at = crash.declarations().map(|(_, at)| at).min();
         match crash.suspected_at {
             _ if crash.was_suspected => {}
@@ -97,15 +102,25 @@ impl DetectionLatencies {
             self.per_observer.record_censored(waited);
         }
 
-        match crash.detected_at(awaited) {
-            Some(at) => self.all_dead.record_observed(at - crash.at),
-            None if awaited > 0 || crash.is_missed => self.all_dead.record_censored(waited),
-            // Every observer went down first, so detection could have taken any time.
-            None => self.all_dead.record_censored(Duration::ZERO),
+        if let Some(at) = crash.detected_at(awaited) {
+            self.all_dead.record_observed(at - crash.at);
+            return at - crash.at;
         }
+        // If every observer went down first, detection could have taken any time.
+        let lower_bound = if awaited > 0 || crash.is_missed { waited } else { Duration::ZERO };
+        self.all_dead.record_censored(lower_bound);
+        lower_bound
+    }
+
+    pub(super) fn list(&mut self, crash: CrashRecord) {
+        self.crash_count += 1;
+        self.listed.add(self.crash_count, crash);
+        self.listed.limit(MAX_LISTED_SAMPLES);
     }
 
     pub(super) fn report(self, run: &mut Run) {
+        run.recording.crashes = self.listed.values().copied().collect();
+        run.recording.crashes.sort_by_key(|crash| (crash.at_us, crash.node));
         run.set_distribution(metric::FIRST_SUSPECT, self.first_suspect);
         run.set_distribution(metric::FIRST_DEAD, self.first_dead);
         run.set_distribution(metric::DETECTION, self.all_dead);

@@ -8,7 +8,7 @@ use rumormill_results::{
     units::{self, short_percent},
 };
 
-use super::phrases::{action, amount, axis_values, circumstances};
+use super::phrases::{action, amount, axis_values, circumstances, cost_scope};
 use crate::{
     answer::{Change, Claim, Figure, Ratio},
     format,
@@ -27,7 +27,7 @@ pub(super) fn ratio(summary: &Summary, ends @ [lowest, highest]: &[Ratio<'_>; 2]
     // This fraction decides the ratio.
     let changed = ends.map(|end| end.delta.metrics.or_zero(metric::STATE_CHANGES));
     let condition = match (summary.ratio_metric, changed.map(units::percent)) {
-        (RatioMetric::CatchUpBytes, _) => " to catch up".to_owned(),
+        (RatioMetric::CatchUpBytes, _) => String::new(),
         _ if changed == [0.0; 2] => String::new(),
         (_, [low, high]) if low == high => format!(" when {low} of the state changes per second"),
         (_, [low, high]) => format!(" when {low} and {high} of the state changes per second, respectively"),
@@ -37,7 +37,8 @@ pub(super) fn ratio(summary: &Summary, ends @ [lowest, highest]: &[Ratio<'_>; 2]
         true if lowest.delta.point == highest.delta.point => format!("With {}", point(lowest)),
         true => "In this sweep".to_owned(),
     };
-    format!("{setting}, full-state gossip sends {factors} as much as delta gossip{condition}")
+    let scope = cost_scope(summary.ratio_metric);
+    format!("{setting}, full-state gossip sends {factors} as much as delta gossip{scope}{condition}")
 }
 
 /// The variant that leads in the first metric that differs is the subject of both clauses.

@@ -1,6 +1,6 @@
 //! The noun phrases that several kinds of sentences share.
 
-use rumormill_results::{Metric, Parameter, Row, Summary, metric, text::list, units::pluralize};
+use rumormill_results::{Metric, Parameter, RatioMetric, Row, Summary, metric, text::list, units::pluralize};
 use rumormill_scenario::{FaultKind, key};
 
 use crate::{answer::Figure, format::cluster_sizes};
@@ -14,6 +14,15 @@ const MAX_NAMED_EVENTS: usize = 2;
 pub(super) fn amount(figure: &Figure<'_>) -> String {
     let bound = if figure.value.is_lower_bound { "more than " } else { "" };
     format!("{bound}{}", figure.metric.unit.show(figure.value.number))
+}
+
+/// What follows an amount of traffic, to say which it is.
+pub(super) const fn cost_scope(cost: RatioMetric) -> &'static str {
+    match cost {
+        RatioMetric::Bandwidth => "",
+        RatioMetric::CrossZone => " across zones",
+        RatioMetric::CatchUpBytes => " to catch up",
+    }
 }
 
 /// What a cluster does in the time that a metric measures.

@@ -92,7 +92,7 @@ pub(super) const PANELS: [Panel; 8] = [
             &[
                 solid("mean", |at| Some(at.wire_bytes_per_node_per_second)),
                 Signal {
-                    name: "busiest node",
+                    name: "1 s peak",
                     style: "thin",
                     read: |at| Some(at.peak?.bytes_per_second.into()),
                     note: |at| Some(format!(" (n{})", at.peak?.node)),
