@@ -85,9 +85,7 @@ def check_live_run(browser: Browser, url: str, screenshots: pathlib.Path | None)
     expect(HOSTILE in browser.evaluate("document.querySelector('header').textContent"), "the name is missing")
 
     browser.click(TIMELINE)
-    wait_for_text(
-        browser, "#tooltip:not([hidden])", "offered.*p99.*bandwidth.*peak.*suspected.*CPU.*memory"
-    )
+    wait_for_text(browser, "#tooltip:not([hidden])", "offered.*p99.*bandwidth.*peak.*suspected.*CPU.*memory")
     if screenshots:
         browser.screenshot(screenshots / "watch.png", 1280)
     print("the timeline grows, shows the crash, survives a reload and has a tooltip")

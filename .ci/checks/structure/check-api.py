@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Checks that no item or signature of a released Rust API has disappeared. Needs cargo-public-api.
 
-The released items are in crates/apps/rumormill/tests/released/*/api.txt. For the next release, the current ones
-that the user docs and their examples use are saved in target/api/api.txt.
+The released items are in crates/apps/rumormill/tests/released/*/api.txt. For the next release, the current
+ones that the user docs and their examples use are saved in target/api/api.txt.
 """
 
 import os
@@ -37,11 +37,17 @@ USER_DOCS = [
 IMPLIED_NAMES = """
     Run Metric Metrics Error Contact Entry Detector Probes DecodeError MessageSizes encode decode StoredState
     Random RngExt ByteSize BytesIn DurationIn Fraction FractionFrom Integer IntegerIn Number NumberIn
-    OptionalInterval
+    OptionalInterval NodeSettings SyncStrategy CompressionMode
 """
 # The guides refer to these as a whole.
 DOCUMENTED = re.compile(
-    r"\b(rumormill_standalone::|rumormill_node::|rumormill_results::metric::[A-Z_0-9]+: Metric$)"
+    r"\brumormill_standalone::|^pub (const )?rumormill_node::\w+::(?!PRESETS|COMPARED)"
+    r"|metric::[A-Z_0-9]+: Metric$"
+)
+# These only share their names with words in those files.
+INTERNAL = re.compile(
+    r"^impl Sample for|fn rumormill_results::Run::(metrics|seed)\("
+    r"|fn rumormill_node::\w+::(read|write|subject|check)\("
 )
 
 # Unstable marker traits depend on the compiler, and nobody relies on a trait's absence.
@@ -108,7 +114,7 @@ def documented(items: set[str]) -> list[str]:
             continue
         if len(names) > 1 and names[-2] in enums and names[-1][0].isupper():
             names.pop()
-        if DOCUMENTED.search(item) or words.issuperset(names):
+        if DOCUMENTED.search(item) or words.issuperset(names) and not INTERNAL.search(item):
             pinned.append(item)
     return sorted(pinned)
 
