@@ -1,6 +1,6 @@
 //! What can be compared between results of different method versions.
 
-use rumormill_results::{Better, Metric, Run, metric};
+use rumormill_results::{Better, Conditions, Metric, Run, Statistic, metric};
 
 use crate::{ComparedPoint, Sides};
 
@@ -17,12 +17,24 @@ pub(crate) fn redefined(sides: &Sides<Vec<ComparedPoint>>) -> Vec<Metric> {
     let newest = runs().map(|run| run.method_version).max().unwrap_or_default();
     let is_redefined = |metric: &Metric| {
         let is_outdated = |run: &Run| {
-            let defined_in = run.metrics.get(*metric).map(|value| metric.defined_in(value));
+            let defined_in = run
+                .metrics
+                .get(*metric)
+                .map(|value| if has_partial_seconds(run, *metric) { 3 } else { metric.defined_in(value) });
             defined_in.is_some_and(|version| (run.method_version + 1..=newest).contains(&version))
         };
         runs().any(is_outdated)
     };
     Metric::all().filter(|metric| metric.better != Better::Neither).filter(is_redefined).collect()
+}
+
+/// Whether this is a percentile of bandwidth for which, before method 3, parts of seconds counted as whole ones.
+fn has_partial_seconds(run: &Run, metric: Metric) -> bool {
+    let Conditions { faults, measured_seconds, .. } = &run.conditions;
+    let changes_size = ["join", "leave", "crash", "restart"].iter().any(|kind| faults.contains_key(*kind));
+    metric.base_name == metric::BANDWIDTH.base_name
+        && metric.statistic.and_then(Statistic::quantile).is_some_and(|quantile| quantile < 1.0)
+        && (changes_size || measured_seconds.fract() != 0.0)
 }
 
 /// Makes a run of the baseline lack these metrics.

@@ -12,7 +12,7 @@ use rumormill_report::{
     html::{self, embedded_invocation},
     is_export, restore_histogram_table, run_page_name, summary_files,
 };
-use rumormill_results::{Report, Status, SummaryKind, text::shell_word};
+use rumormill_results::{MAX_CHARTED_ROWS, Report, Status, SummaryKind, text::shell_word};
 use rumormill_sweep::files::{RunDirectory, confined};
 
 use crate::{
@@ -256,10 +256,15 @@ fn foreign_file(path: &Path) -> Error {
 }
 
 fn plot(report: &Report, file: &Path, args: &ReportArgs) -> Result<(), Error> {
-    if report.summary.is_load_test() && (args.chart.is_some() || !args.metric.is_empty() || args.x.is_some())
-    {
+    let is_cdf = matches!(args.chart, Some(DistributionChart::Cdf(_)));
+    let is_customized = args.chart.is_some() || !args.metric.is_empty() || args.x.is_some();
+    if report.summary.is_load_test() && is_customized && !is_cdf {
         return Err(Error::input("the charts of a load test can't be customized")
-            .hint("remove `--chart`, `--metric`, `--x` and `--y`"));
+            .hint("remove `--chart`, `--metric`, `--x` and `--y`, or choose a CDF"));
+    }
+    if is_cdf && report.summary.shown_rows().len() > MAX_CHARTED_ROWS {
+        return Err(Error::input(format!("a CDF can have at most {MAX_CHARTED_ROWS} rows"))
+            .hint(format!("plot the rows that you need from {HISTOGRAMS_CSV}")));
     }
 
     let plot = Plot {
@@ -283,12 +288,13 @@ fn plot(report: &Report, file: &Path, args: &ReportArgs) -> Result<(), Error> {
     }
 
     let why = match args.chart {
-        Some(_) if !report.summary.shows_histograms() => {
+        Some(_) if !is_cdf && !report.summary.shows_histograms() => {
             Error::input("`--chart` doesn't support large sweeps")
-                .hint("pass a single run's directory, or use `--metric`")
+                .hint("pass a single run's directory, choose a CDF, or use `--metric`")
         }
-        Some(_) => Error::input("that histogram has no samples, or wasn't saved")
-            .hint("convergence needs writes, and detection needs a crash"),
+        Some(_) => Error::input("that histogram has no samples, or wasn't saved").hint(
+            "convergence needs writes, detection needs a crash, and a bare summary.json has no samples",
+        ),
         None if args.x.is_some() => Error::input("`--x` and `--y` need two valid rows with both metrics")
             .hint("plot a comparison or a sweep"),
         None if !args.metric.is_empty() => {

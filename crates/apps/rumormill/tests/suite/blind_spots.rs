@@ -3,7 +3,7 @@
 use std::{fs, path::Path};
 
 use itertools::Itertools;
-use rumormill_results::{Statistic, Status, Summary, metric};
+use rumormill_results::{RatioMetric, Statistic, Status, Summary, metric};
 use tempfile::TempDir;
 
 use crate::{
@@ -59,10 +59,19 @@ fn the_ratio_and_the_winner_use_the_cost_in_the_title() {
         workload.writes_per_second = 2\nphases = { measure = '20s', crash_round = false }";
     for values in ["false,true", "true,false"] {
         let options = format!("--set node.zone_aware={values}");
-        let Shown { printed, summary, .. } = show("run", scenario, &options, 0);
+        let Shown { printed, mut summary, dir, .. } = show("run", scenario, &options, 0);
         let [first, second] = [0, 1].map(|row| summary.rows[row].number(metric::BANDWIDTH_CROSS_ZONE));
         assert!(printed.contains("cross-zone bandwidth is "), "{printed}");
         assert_eq!(summary.rows[1].relative, Some(second / first));
+
+        // The ratios of method 2 ignored zones, but its titles didn't.
+        summary.ratio_metric = RatioMetric::Bandwidth;
+        fs::write(dir.path().join("old.json"), serde_json::to_vec(&summary).expect("plain data"))
+            .expect("writable");
+        assert!(
+            normalized_stdout(&mut command(dir.path(), "report old.json"), 0)
+                .contains("cross-zone bandwidth is ")
+        );
 
         let Shown { printed, summary, .. } =
             show("run", scenario, &format!("{options} --threshold undelivered<=0"), 0);
@@ -142,4 +151,11 @@ fn the_chart_of_a_load_test_has_the_lower_bounds_of_its_table_and_names_its_limi
     for bound in bounds {
         assert!(tables.contains(&format!("&gt; {bound}<")), "{bound}");
     }
+}
+
+#[test]
+fn a_load_test_names_its_hub_once() {
+    let Shown { printed, .. } =
+        show("load", "", "-n 30 --protocol central --max-rate 20 --fidelity message -d 5s", 0);
+    assert_eq!(printed.matches("× the mean").count(), 1, "{printed}");
 }

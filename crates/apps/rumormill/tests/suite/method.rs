@@ -53,6 +53,13 @@ fn only_redefined_metrics_are_left_out_and_named() {
 }
 
 #[test]
+fn percentiles_of_bandwidth_are_redefined_only_if_nodes_come_or_go() {
+    for (options, code) in [("-n 10 --runs 1", 0), ("-n 10 --runs 1 --preset churn", 4)] {
+        diff(with_baseline(options, "").path(), "--threshold bandwidth-p50<=+5%", code);
+    }
+}
+
+#[test]
 fn a_changed_model_or_default_fidelity_is_named_with_the_remedy() {
     for (options, old_options, reason) in [
         ("-n 5 --protocol memberlist", "", "the memberlist model changed in method 2"),

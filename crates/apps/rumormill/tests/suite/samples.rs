@@ -36,10 +36,14 @@ fn a_threshold_judges_the_median_of_all_crashes() {
 }
 
 #[test]
-fn with_churn_the_bandwidth_samples_have_the_mean_of_the_bytes() {
-    for options in
-        ["--preset churn --runs 1", "--preset churn --runs 2 --sync full", "--preset rolling-restart"]
-    {
+fn parts_of_seconds_keep_the_mean_of_the_bandwidth_samples() {
+    for options in [
+        "--preset churn --runs 1",
+        "-d 2400ms --runs 2",
+        "-d 2500ms",
+        "--preset churn --runs 2 --sync full",
+        "--preset rolling-restart",
+    ] {
         let dir = tempfile::tempdir().expect("a temporary directory");
         run(dir.path(), &format!("run --on sim -n 30 {options} -q --out out"), 0);
         let out = dir.path().join("out");
@@ -144,5 +148,19 @@ fn a_cdf_fits_a_column_and_tells_rows_apart_without_color() {
         // The first of the four curves is solid.
         let dashes = svg.split("stroke-dasharray=\"").skip(1).filter_map(|rest| rest.split('"').next());
         assert_eq!(dashes.unique().count(), 3, "{svg}");
+    }
+}
+
+#[test]
+fn a_cdf_has_every_row_of_a_large_sweep_or_a_load_test() {
+    let sweep = "run -n 3,4,5,6,7 --sync full,delta,rumor,delta-tree -d 3s --set phases.crash_round=false";
+    for (line, label, count) in
+        [(sweep, " nodes</text>", 20), ("load -n 3 --rate 4 --max-rate 16 -d 3s", " writes/s</text>", 2)]
+    {
+        let dir = tempfile::tempdir().expect("a temporary directory");
+        run(dir.path(), &format!("{line} --on sim -q --out out"), 0);
+        run(dir.path(), "report out --plot cdf.svg --chart convergence-cdf --title=", 0);
+        let svg = fs::read_to_string(dir.path().join("cdf.svg")).expect("it is saved");
+        assert_eq!(svg.matches(label).count(), count, "{svg}");
     }
 }

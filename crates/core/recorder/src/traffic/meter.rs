@@ -12,10 +12,6 @@ use crate::{CounterSnapshot, TimedSnapshot, truth::GroundTruth};
 
 const SECOND: Duration = Duration::from_secs(1);
 
-/// Parts of seconds are joined into one sample while they cover less uptime than this, so that a node has about as
-/// many samples as it was up for seconds.
-const MAX_SAMPLE_SECONDS: f64 = 1.5;
-
 /// In a longer phase, consecutive seconds share a peak.
 const MAX_PEAKS: u64 = 32_768;
 
@@ -142,9 +138,9 @@ impl Meter {
 /// The samples add up to the bytes between the first and the last reading. If a late reading has more than a link can
 /// carry in a second, the rest belongs to the next one.
 ///
-/// A sample stands for one second of uptime. A node that starts or stops is up for only part of a second, and one
-/// that has left keeps answering for a few more. As samples of their own, those would drag the distribution below the
-/// mean bandwidth, so they join the node's neighboring sample.
+/// A sample stands for one second of uptime. A node is up for only part of a second if it starts or stops or the phase
+/// ends, and one that has left keeps answering for a few more. As samples of their own, those parts would drag the
+/// distribution below the mean bandwidth, so they are collected until they make up a second.
 #[derive(Debug)]
 pub(super) struct BandwidthSamples {
     phase: Range<Time>,
@@ -154,17 +150,18 @@ pub(super) struct BandwidthSamples {
     sent_wire_bytes: Vec<u64>,
     /// See [`uplink_limits`].
     limits: Vec<u64>,
-    /// Each node's latest sample, which isn't in the histogram yet because it may still grow.
-    latest: Vec<Option<Sample>>,
+    /// The parts of seconds that aren't in the histogram yet.
+    rest: Rest,
     /// The most that any node has sent in one second so far.
     highest_bytes: u64,
     histogram: Histogram,
     peaks: Vec<Peak>,
 }
 
-#[derive(Clone, Copy, Debug)]
-struct Sample {
+#[derive(Debug, Default)]
+struct Rest {
     bytes: u64,
+    /// Negative while a peak has been counted for longer than it lasted.
     live_seconds: f64,
 }
 
@@ -174,7 +171,7 @@ impl BandwidthSamples {
         Self {
             since: phase.start,
             phase,
-            latest: vec![None; sent_wire_bytes.len()],
+            rest: Rest::default(),
             highest_bytes: 0,
             sent_wire_bytes,
             limits,
@@ -191,13 +188,13 @@ impl BandwidthSamples {
     pub(super) fn sample_bandwidth(&mut self, sent_wire_bytes: &[u64], live_seconds: &[f64]) {
         let mut busiest: Option<(usize, u64)> = None;
         for (node, (&now, &live)) in
-            sent_wire_bytes.iter().zip(live_seconds).take(self.latest.len()).enumerate()
+            sent_wire_bytes.iter().zip(live_seconds).take(self.sent_wire_bytes.len()).enumerate()
         {
             let bytes = now.saturating_sub(self.sent_wire_bytes[node]).min(self.limit(node));
             self.sent_wire_bytes[node] += bytes;
             // A leaving node already counts as down while it sends its last messages.
             if live > 0.0 || bytes > 0 {
-                self.add(node, Sample { bytes, live_seconds: live });
+                self.add(bytes, live);
                 if busiest.is_none_or(|(_, most)| bytes > most) {
                     busiest = Some((node, bytes));
                 }
@@ -217,30 +214,31 @@ impl BandwidthSamples {
         self.limits.get(node).copied().unwrap_or(u64::MAX)
     }
 
-    fn add(&mut self, node: usize, next: Sample) {
-        self.highest_bytes = self.highest_bytes.max(next.bytes);
-        let Some(earlier) = self.latest[node].replace(next) else { return };
+    fn add(&mut self, bytes: u64, live_seconds: f64) {
+        let rest = &mut self.rest;
+        // The maximum is what some node really sent in one second, however long it was up.
+        if live_seconds >= 1.0 || bytes > self.highest_bytes {
+            self.highest_bytes = self.highest_bytes.max(bytes);
+            self.histogram.record_value(bytes);
+            rest.live_seconds -= 1.0 - live_seconds;
+            return;
+        }
 
-        let joined = Sample {
-            bytes: earlier.bytes + next.bytes,
-            live_seconds: earlier.live_seconds + next.live_seconds,
-        };
-        // The maximum must remain what some node really sent in one second.
-        if joined.live_seconds < MAX_SAMPLE_SECONDS
-            && joined.bytes <= self.highest_bytes.min(self.limit(node))
-        {
-            self.latest[node] = Some(joined);
-        } else {
-            self.histogram.record_value(earlier.bytes);
+        rest.bytes += bytes;
+        rest.live_seconds += live_seconds;
+        if rest.live_seconds >= 1.0 {
+            let sample = ((rest.bytes as f64 / rest.live_seconds) as u64).min(self.highest_bytes);
+            self.histogram.record_value(sample);
+            rest.bytes -= sample;
+            rest.live_seconds -= 1.0;
         }
     }
 
-    /// All samples so far.
+    /// All samples so far, including the rest.
     fn histogram(&self) -> Histogram {
         let mut histogram = self.histogram.clone();
-        for sample in self.latest.iter().flatten() {
-            histogram.record_value(sample.bytes);
-        }
+        let count = self.rest.bytes.div_ceil(self.highest_bytes.max(1));
+        (0..count).for_each(|_| histogram.record_value(self.rest.bytes / count));
         histogram
     }
 
@@ -266,13 +264,18 @@ mod tests {
     }
 
     #[test]
-    fn parts_of_a_second_join_their_neighbor_unless_that_would_raise_the_maximum() {
-        let mut samples = BandwidthSamples::new(Time::ZERO..Time::ZERO + 3 * SECOND, vec![0; 3], Vec::new());
-        // The first node and the second go down, and the third starts.
-        samples.sample_bandwidth(&[900, 100, 20], &[1.0, 1.0, 0.2]);
-        samples.sample_bandwidth(&[1_200, 130, 120], &[0.3, 0.3, 1.0]);
-        samples.sample_bandwidth(&[1_200, 135, 220], &[0.0, 0.0, 1.0]);
-        assert_eq!(samples.histogram().entries(), [(100, 1), (120, 1), (135, 1), (300, 1), (900, 1)]);
+    fn parts_of_seconds_add_up_to_whole_samples() {
+        let mut samples = BandwidthSamples::new(Time::ZERO..Time::ZERO + 2 * SECOND, vec![0; 8], Vec::new());
+        samples.sample_bandwidth(&[100; 8], &[1.0; 8]);
+        samples.sample_bandwidth(&[125; 8], &[0.25; 8]);
+        assert_eq!(samples.histogram().entries(), [(100, 10)]);
+    }
+
+    #[test]
+    fn parts_of_seconds_neither_raise_the_maximum_nor_hide_it() {
+        let mut samples = BandwidthSamples::new(Time::ZERO..Time::ZERO + SECOND, vec![0; 4], Vec::new());
+        samples.sample_bandwidth(&[900, 800, 800, 200], &[0.5; 4]);
+        assert_eq!(samples.histogram().entries(), [(900, 3)]);
     }
 
     #[test]

@@ -135,7 +135,7 @@ fn claims<'a>(
 }
 
 fn traffic<'a>(summary: &Summary, about: impl Fn(Metric) -> Option<Claim<'a>>) -> Option<Claim<'a>> {
-    let mut claim = about(summary.ratio_metric.metric()).or_else(|| about(metric::BANDWIDTH))?;
+    let mut claim = about(summary.quoted_cost()).or_else(|| about(metric::BANDWIDTH))?;
     if claim[0].metric() != metric::BANDWIDTH {
         return Some(claim);
     }

@@ -1,5 +1,6 @@
 //! Cumulative views of histograms: how a write spreads, percentiles and CDFs.
 
+use itertools::{Itertools, izip};
 use rumormill_results::{CensoredHistogram, Metric, Report, Statistic, Unit, metric, text::list, units};
 
 use super::{
@@ -8,7 +9,7 @@ use super::{
     scoreboard::entries,
     style::DASH_PATTERNS,
 };
-use crate::{distribution::shared_scale, scale::Scale};
+use crate::{distribution::shared_scale, format::row_name, scale::Scale};
 
 /// The number of straight pieces in a curve.
 const SEGMENTS: u32 = 120;
@@ -115,9 +116,20 @@ pub(crate) fn percentiles<'a>(report: &Report, metric: Metric) -> Drawing<'a> {
 
 /// The cumulative distribution of every row. Each has its own dashes and markers, which tell them apart in gray.
 pub(super) fn cdf<'a>(report: &Report, metric: Metric) -> Drawing<'a> {
-    let mut entries = entries(report);
-    entries.retain(|entry| entry.samples(metric).is_some());
-    let observed: Vec<_> = entries.iter().filter_map(|entry| entry.histogram(metric)).collect();
+    let summary = &report.summary;
+    let parameters = summary.parameters();
+    let mut indexes = summary.shown_rows();
+    // The steps of a load test are saved in the order of its search.
+    indexes
+        .sort_by_key(|&index| summary.rows[index].step.as_ref().map(|step| (step.test, step.rate.to_bits())));
+    let rows = || indexes.iter().map(|&index| &summary.rows[index]);
+    let names = rows().map(|row| row_name(summary, row, &parameters)).collect_vec();
+    // The rows of a sweep share their variant's color in other charts.
+    let keys = rows().zip(&names).map(|(row, name)| if summary.is_sweep() { name } else { &row.variant });
+    let colors = colors(keys.map(String::as_str));
+
+    let samples_of = |index: &usize| report.histograms_of(*index)?.samples(metric);
+    let observed = indexes.iter().filter_map(|index| report.histograms_of(*index)?.get(metric)).collect_vec();
     let lowest = observed.iter().map(|histogram| histogram.quantile(0.0)).min().unwrap_or(0);
     let scale = match shared_scale(metric, &observed) {
         // Detection latencies all start near the suspicion timeout, and would crowd one end of the axis.
@@ -127,31 +139,28 @@ pub(super) fn cdf<'a>(report: &Report, metric: Metric) -> Drawing<'a> {
         logarithmic => logarithmic,
     };
 
-    // The rows of a sweep share their variant's color in other charts.
-    let names =
-        entries.iter().map(|entry| if report.summary.is_sweep() { &entry.name } else { &entry.row.variant });
-    let colors = colors(names.map(String::as_str));
-
     let mut lines = Vec::new();
     let mut has_missing = false;
-    for (index, (entry, color)) in entries.iter().zip(colors).enumerate() {
-        let Some(samples) = entry.samples(metric) else { continue };
+    for (index, (row, name, color, samples)) in
+        izip!(rows(), names, colors, indexes.iter().map(samples_of)).enumerate()
+    {
+        let Some(samples) = samples else { continue };
         // The logs of earlier methods lack the censored samples, but their rows count them.
-        let total = samples.counts().total().max(entry.row.samples.of(metric).unwrap_or(0));
+        let total = samples.counts().total().max(row.samples.of(metric).unwrap_or(0));
         has_missing |= total > samples.count();
 
         // The markers of different rows are staggered, so that curves which coincide all stay visible.
-        let offset = (index as f64 + 0.5) / entries.len() as f64;
+        let offset = (index as f64 + 0.5) / indexes.len() as f64;
         let marks = (0..CDF_MARKERS).map(|number| {
             let fraction = (number as f64 + offset) / CDF_MARKERS as f64;
             let x = samples.observed.quantile(fraction) as f64 / metric.histogram_scale();
             let y = fraction * samples.count() as f64 / total as f64;
-            Mark { x: x.into(), y: y.into(), tooltip: entry.name.clone(), ..Mark::default() }
+            Mark { x: x.into(), y: y.into(), tooltip: name.clone(), ..Mark::default() }
         });
         lines.push(Line {
             path: steps(metric, samples, total, scale),
             style: DASH_PATTERNS[index % DASH_PATTERNS.len()],
-            ..Line::through(entry.name.clone(), color, marks.collect())
+            ..Line::through(name.clone(), color, marks.collect())
         });
     }
 
@@ -165,10 +174,13 @@ pub(super) fn cdf<'a>(report: &Report, metric: Metric) -> Drawing<'a> {
         chart.captions.push(format!("{missing} keep a curve below 100%."));
     }
     let mut x = Axis::new(quantity, metric.unit, scale);
-    // A column has no room for all labels, and an irregular choice of them would disguise a logarithmic axis.
-    let is_decade = |tick: f64| (tick.log10() - tick.log10().round()).abs() < 1e-6;
-    if matches!(scale, Scale::Log(..)) && x.ticks.len() > MAX_CDF_TICKS {
-        x.ticks.retain(|&(tick, _)| is_decade(tick));
+    // A column has no room for all labels, and an irregular choice of them would disguise the scale.
+    if x.ticks.len() > MAX_CDF_TICKS {
+        let is_decade = |tick: f64| (tick.log10() - tick.log10().round()).abs() < 1e-6;
+        x.ticks = match scale {
+            Scale::Log(..) => x.ticks.into_iter().filter(|&(tick, _)| is_decade(tick)).collect(),
+            _ => x.ticks.into_iter().step_by(2).collect(),
+        };
     }
     let y = Axis::new(&format!("Fraction of {events} (CDF)"), Unit::Fraction, Scale::Linear(0.0, 1.0));
     LineChart { chart, x, y, lines, guides: Vec::new() }.drawing()

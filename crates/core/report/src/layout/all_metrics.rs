@@ -51,7 +51,7 @@ fn aggregates(summary: &Summary, rows: &[Row]) -> Table {
     for group in shown.chunk_by(|left, right| left.group == right.group) {
         table.heading(&group[0].group.to_string());
         for &metric in group {
-            let values = rows.iter().map(|row| row.metrics.get(metric));
+            let values = rows.iter().map(|row| summary.shown_value(row, metric));
             let cells =
                 values.map(|value| value.map_or(NO_VALUE.to_owned(), |value| value.show(metric.unit)));
             table.row(&metric.label(), None, cells);

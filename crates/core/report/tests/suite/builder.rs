@@ -1,7 +1,5 @@
 //! Checks the aggregates, ratios, thresholds and warnings of synthetic runs against hand-computed values.
 
-use std::time::Duration;
-
 use rumormill_report::{Detail, Layout, export::junit};
 use rumormill_results::{
     Histograms, Problem, Report, Run, Severity,

@@ -3,7 +3,7 @@
 use itertools::Itertools;
 use serde::{Deserialize, Serialize};
 
-use crate::{Metric, Row, metric};
+use crate::{Metric, Row, Summary, metric};
 
 /// Cross-zone traffic is the cost if it varies by this many times the factor of all traffic. Seeds alone move the
 /// quotient by a few percent.
@@ -42,6 +42,14 @@ impl RatioMetric {
         } else {
             Self::Bandwidth
         }
+    }
+}
+
+impl Summary {
+    /// The cost that a title quotes. It is the [`ratio_metric`](Self::ratio_metric), except in the results of earlier
+    /// methods, whose ratios never compare traffic between zones.
+    pub fn quoted_cost(&self) -> Metric {
+        RatioMetric::choose(&self.rows, self.ratio_metric == RatioMetric::CatchUpBytes).metric()
     }
 }
 

@@ -5,7 +5,7 @@ use std::{cmp::Reverse, collections::BTreeMap};
 use crate::{Histograms, Run, Status, Summary, SummaryKind};
 
 /// The charts of more rows wouldn't fit in a report.
-const MAX_CHARTED_ROWS: usize = 100;
+pub const MAX_CHARTED_ROWS: usize = 100;
 
 /// A summary with the bulk data that charts need.
 #[derive(Clone, Debug, Default)]
@@ -73,6 +73,11 @@ impl Summary {
 }
 
 impl Report {
+    /// The pooled samples of the row with this index. Large sweeps and load tests only have the main distributions.
+    pub fn histograms_of(&self, index: usize) -> Option<&Histograms> {
+        self.histograms.get(index).or_else(|| Some(&self.row_charts.get(&index)?.histograms))
+    }
+
     /// Whether the data for all charts is present. It isn't if files of a saved result were deleted.
     pub fn has_all_chart_data(&self) -> bool {
         let has_series =

@@ -36,7 +36,8 @@ impl<'a> Answer<'a> {
     pub(crate) fn other_hubs(&self) -> String {
         let summary = self.summary;
         let named = self.title_hub().map(|hub| hub.row.name());
-        let rows = summary.checked_rows().into_iter().filter(|row| Some(row.name()) != named);
+        let rows =
+            summary.reported_rows().into_iter().map(|(_, row)| row).filter(|row| Some(row.name()) != named);
         let mut hubs = rows.filter_map(|row| summary.hub(row)).filter(Hub::is_outsized).collect_vec();
         hubs.sort_by(|left, right| right.factor.total_cmp(&left.factor));
 
