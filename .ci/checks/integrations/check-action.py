@@ -42,8 +42,8 @@ class Outcome:
     outputs: dict
 
     def status(self):
-        """The last word of the comment's heading."""
-        return self.summary.partition("\n")[0].rpartition(" ")[2]
+        """The status at the end of the comment's heading."""
+        return self.summary.partition("\n")[0].removesuffix(" (with problems)").rpartition(" ")[2]
 
     def is_saturated(self):
         """Whether the machine was too busy for some run."""

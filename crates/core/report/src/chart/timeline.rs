@@ -34,7 +34,7 @@ const POINT_SPACING: f64 = 3.0;
 /// A line continues across this many intervals without a value, which are common at low write rates.
 const MAX_BRIDGED_INTERVALS: usize = 2;
 /// Writes have stalled if none converges for this many times their usual latency.
-const STALL_FACTOR: f64 = 2.0;
+const STALL_FACTOR: f64 = 1.5;
 /// The number of line widths in the stylesheet.
 const DEPTHS: usize = 4;
 
