@@ -4,7 +4,8 @@
 use rand::seq::index;
 use rumormill_protocol::seeded_rng;
 use rumormill_report::answer::{Answer, Change, Finding};
-use rumormill_results::{Invocation, Metric, Point, Run, SummaryBuilder, metric};
+use rumormill_results::{Invocation, Metric, Point, Run, RunEntry, SummaryBuilder, metric};
+use rumormill_sweep::files::result;
 
 use crate::support::{command, normalized_stdout, summary};
 
@@ -17,11 +18,15 @@ fn pool(options: &str) -> Vec<Vec<Run>> {
     let line = format!("run {options} --on sim --runs {POOL_RUNS} --quiet --out out");
     normalized_stdout(&mut command(dir.path(), &line), 0);
 
-    let summary = summary(&dir.path().join("out"));
-    let rows = summary.rows.iter().map(|row| {
-        summary.runs_of(row).into_iter().map(|entry| row.restore_run(entry).expect("a result")).collect()
-    });
-    rows.collect()
+    let out = dir.path().join("out");
+    let read = |entry: &RunEntry| {
+        let directory = out.join(&entry.directory);
+        let mut run = result::read(&directory.join(result::RESULT)).expect("a result");
+        result::load_recording(&mut run, &directory).expect("its samples");
+        run
+    };
+    let summary = summary(&out);
+    summary.rows.iter().map(|row| summary.runs_of(row).into_iter().map(read).collect()).collect()
 }
 
 /// The metrics by which the title ranks two sides, with whether the second is higher. Runs pair up by position.
