@@ -57,7 +57,8 @@ fn parts_of_seconds_keep_the_mean_of_the_bandwidth_samples() {
             "{options}: {mean} for {bytes} B in {seconds} s"
         );
 
-        let (mut total, mut count) = (0.0, 0.0);
+        let mut total = 0.0;
+        let mut count = 0.0;
         for line in read_csv(&out.join("histograms.csv")).iter().filter(|line| line["metric"] == "bandwidth")
         {
             let [value, in_bucket] =

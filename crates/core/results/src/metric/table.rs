@@ -94,7 +94,7 @@ metrics! {
         #[noun("the number of duplicates per delivery")]
         DUPLICATES = "duplicates", Precise, Scalar, Lower, Mean, Main;
         /// Control messages per write
-        CONTROL_MESSAGES = "control-messages", Plain, Scalar, Lower, Weighted, Listed needs MESSAGE_DETAILS;
+        CONTROL_MESSAGES = "control-messages", Plain, Scalar, Lower, Mean, Listed needs MESSAGE_DETAILS;
         /// Total bytes sent
         BANDWIDTH_TOTAL = "bandwidth-total", Bytes, Scalar, Lower, Mean, Detail;
         /// Cluster-wide cross-zone bandwidth

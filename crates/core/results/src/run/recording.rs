@@ -17,7 +17,7 @@ pub struct Recording {
     pub stage_histograms: Vec<Histogram>,
     /// The time series.
     pub series: Vec<SeriesInterval>,
-    /// The peak of each second of the measured phase, or in each few seconds of a very long one.
+    /// The peak of each second of the measured phase, or of each few seconds of a very long one.
     pub peaks: Vec<Peak>,
     /// `None` if the nodes don't report writes.
     pub outstanding: Option<OutstandingDeliveries>,

@@ -67,7 +67,8 @@ impl<'a> RowTests<'a> {
             _ => return Outcome::Unknown,
         };
 
-        // A row may show its pooled samples or its worst run instead of the mean that was tested, and an outcome must hold for both.
+        // A row may show its pooled samples or its worst run instead of the mean that was tested. An
+        // outcome must hold for both.
         let [old, new] = test.means.map(|mean| mean.number);
         let changes =
             [[old, new], [from, to]].map(|[from, to]| if from == to { 0.0 } else { (to / from).ln() });
