@@ -48,7 +48,7 @@ runs:
         echo "sum=${sum:0:16}" >>"$GITHUB_OUTPUT"
     - name: Find rumormill
       id: find
-      uses: actions/cache/restore@v5
+      uses: actions/cache/restore@v6
       with:
         path: ~/.rumormill
         key: rumormill-${{ runner.os }}-${{ runner.arch }}-${{ steps.source.outputs.sum }}
@@ -70,7 +70,7 @@ runs:
     # default branch has saved.
     - name: Keep rumormill
       if: steps.find.outputs.cache-hit != 'true'
-      uses: actions/cache/save@v5
+      uses: actions/cache/save@v6
       with:
         path: ~/.rumormill
         key: ${{ steps.find.outputs.cache-primary-key }}

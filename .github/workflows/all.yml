@@ -29,7 +29,7 @@ jobs:
           # Parts of this report that they did not run, on a busy machine.
           - steps: action
             require: none
-    runs-on: ubuntu-24.04
+    runs-on: ubuntu-26.04
     timeout-minutes: 90
     steps:
       - uses: actions/checkout@v7
@@ -51,7 +51,7 @@ jobs:
 
   # Not a step of .ci/run, because the database needs the internet and changes without a commit.
   advisories:
-    runs-on: ubuntu-24.04
+    runs-on: ubuntu-26.04
     timeout-minutes: 10
     steps:
       - uses: actions/checkout@v7

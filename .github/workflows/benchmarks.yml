@@ -15,7 +15,7 @@ concurrency:
 
 jobs:
   compare:
-    runs-on: ubuntu-24.04
+    runs-on: ubuntu-26.04
     timeout-minutes: 45
     steps:
       - uses: actions/checkout@v7
@@ -25,7 +25,7 @@ jobs:
           rustup default 1.100
           sudo apt-get update -qq
           sudo apt-get install -y -qq valgrind
-      - uses: actions/cache@v5
+      - uses: actions/cache@v6
         with:
           path: |
             ~/.cargo/registry

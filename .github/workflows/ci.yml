@@ -26,7 +26,7 @@ jobs:
           - steps: format lints structure workflows new-files rustdoc api book
           - steps: tests slow-tests results guides
           - steps: report ssh benchmarks
-    runs-on: ubuntu-24.04
+    runs-on: ubuntu-26.04
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v7
@@ -42,7 +42,7 @@ jobs:
 
   # The two commands from README.md. This job has never passed, so it must not block a release for Linux.
   macos:
-    runs-on: macos-15
+    runs-on: macos-26
     continue-on-error: true
     timeout-minutes: 60
     steps:
@@ -53,7 +53,7 @@ jobs:
 
   # The oldest Rust that README.md names.
   oldest-rust:
-    runs-on: ubuntu-24.04
+    runs-on: ubuntu-26.04
     timeout-minutes: 20
     steps:
       - uses: actions/checkout@v7

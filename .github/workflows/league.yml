@@ -18,7 +18,7 @@ concurrency:
 
 jobs:
   changed:
-    runs-on: ubuntu-24.04
+    runs-on: ubuntu-26.04
     timeout-minutes: 5
     outputs:
       entries: ${{ steps.list.outputs.entries }}
@@ -42,7 +42,7 @@ jobs:
       fail-fast: false
       matrix:
         entry: ${{ fromJSON(needs.changed.outputs.entries) }}
-    runs-on: ubuntu-24.04
+    runs-on: ubuntu-26.04
     timeout-minutes: 120
     steps:
       - uses: actions/checkout@v7

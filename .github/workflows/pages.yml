@@ -16,7 +16,7 @@ concurrency:
 
 jobs:
   settings:
-    runs-on: ubuntu-24.04
+    runs-on: ubuntu-26.04
     timeout-minutes: 5
     outputs:
       source: ${{ steps.pages.outputs.source }}
@@ -37,7 +37,7 @@ jobs:
   publish:
     needs: settings
     if: needs.settings.outputs.source == 'workflow'
-    runs-on: ubuntu-24.04
+    runs-on: ubuntu-26.04
     timeout-minutes: 30
     environment:
       name: github-pages

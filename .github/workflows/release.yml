@@ -19,10 +19,10 @@ jobs:
       fail-fast: false
       matrix:
         include:
-          - { runner: ubuntu-24.04, target: x86_64-unknown-linux-musl }
-          - { runner: ubuntu-24.04, target: aarch64-unknown-linux-musl }
-          - { runner: macos-15, target: x86_64-apple-darwin }
-          - { runner: macos-15, target: aarch64-apple-darwin }
+          - { runner: ubuntu-26.04, target: x86_64-unknown-linux-musl }
+          - { runner: ubuntu-26.04, target: aarch64-unknown-linux-musl }
+          - { runner: macos-26, target: x86_64-apple-darwin }
+          - { runner: macos-26, target: aarch64-apple-darwin }
     runs-on: ${{ matrix.runner }}
     # A release goes ahead without the binaries for macOS.
     continue-on-error: ${{ startsWith(matrix.runner, 'macos') }}
@@ -44,7 +44,7 @@ jobs:
   release:
     if: github.ref_type == 'tag'
     needs: [checks, build]
-    runs-on: ubuntu-24.04
+    runs-on: ubuntu-26.04
     timeout-minutes: 20
     permissions:
       contents: write
