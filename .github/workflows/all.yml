@@ -36,12 +36,15 @@ jobs:
       - uses: ./.github/actions/rust
         with:
           cache-key: ${{ matrix.steps }}
-      - if: contains(matrix.steps, 'league')
-        uses: actions/setup-go@v7
+      - uses: actions/setup-python@v7
         with:
-          # The hashes of the league need this version.
-          go-version: 1.27.5
-          cache: false
+          python-version-file: .python-version
+      - if: contains(matrix.steps, 'libraries')
+        uses: actions/setup-node@v7
+        with:
+          node-version-file: .node-version
+      - if: contains(matrix.steps, 'libraries') || contains(matrix.steps, 'league')
+        uses: ./.github/actions/go
       - uses: ./.github/actions/micromamba
       - name: Allow the user namespaces that the tests create
         run: sudo sysctl --ignore kernel.apparmor_restrict_unprivileged_userns=0

@@ -25,6 +25,9 @@ jobs:
           rustup default 1.100
           sudo apt-get update -qq
           sudo apt-get install -y -qq valgrind
+      - uses: actions/setup-python@v7
+        with:
+          python-version-file: .python-version
       - uses: actions/cache@v6
         with:
           path: |

@@ -33,6 +33,15 @@ jobs:
       - uses: ./.github/actions/rust
         with:
           cache-key: ${{ matrix.steps }}
+      - uses: actions/setup-python@v7
+        with:
+          python-version-file: .python-version
+      - if: contains(matrix.steps, 'new-files')
+        uses: actions/setup-node@v7
+        with:
+          node-version-file: .node-version
+      - if: contains(matrix.steps, 'new-files')
+        uses: ./.github/actions/go
       - uses: ./.github/actions/micromamba
       - name: Allow the user namespaces that the tests create
         run: sudo sysctl --ignore kernel.apparmor_restrict_unprivileged_userns=0
@@ -48,6 +57,9 @@ jobs:
     steps:
       - uses: actions/checkout@v7
       - uses: ./.github/actions/rust
+      - uses: actions/setup-python@v7
+        with:
+          python-version-file: .python-version
       - run: cargo run --release -- compare
       - run: cargo test
 

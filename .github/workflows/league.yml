@@ -52,16 +52,13 @@ jobs:
       - uses: ./.github/actions/rust
         with:
           toolchain: 1.100.1
-      - uses: actions/setup-go@v7
-        with:
-          go-version: 1.27.5
-          cache: false
+      - uses: ./.github/actions/go
       - uses: actions/setup-node@v7
         with:
-          node-version: 26.15.1
+          node-version-file: .node-version
       - uses: actions/setup-python@v7
         with:
-          python-version: "3.15"
+          python-version-file: .python-version
       - run: benches/league/run page --check
       - run: benches/league/run check -- "$ENTRY"
         env:

@@ -44,6 +44,9 @@ jobs:
       url: ${{ steps.publish.outputs.page_url }}
     steps:
       - uses: actions/checkout@v7
+      - uses: actions/setup-python@v7
+        with:
+          python-version-file: .python-version
       - uses: ./.github/actions/micromamba
       - run: .ci/run book
       - uses: actions/upload-pages-artifact@v5

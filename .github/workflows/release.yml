@@ -35,6 +35,10 @@ jobs:
       - run: |
           rustup toolchain install 1.100 --profile minimal --target "$TARGET"
           rustup default 1.100
+      - if: endsWith(matrix.target, '-linux-musl')
+        uses: actions/setup-python@v7
+        with:
+          python-version-file: .python-version
       - run: scripts/build-release.sh "$TARGET" files
       - uses: actions/upload-artifact@v7
         with:
