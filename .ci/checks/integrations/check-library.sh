@@ -2,7 +2,7 @@
 # Checks the examples of --library in Python, JavaScript, Rust (chitchat) and Go (memberlist). The same seed
 # must give the same result.
 #
-# RUMORMILL names the program [target/release/rumormill]. The Go example needs Go 1.27 or later.
+# RUMORMILL names the program [target/release/rumormill]. `.ci/run libraries` checks the language versions first.
 # GO_SOURCES names a directory with the sources of memberlist, such as /usr/share/gocode.
 # Without it, the script downloads Debian's packages. It reports the examples that it cannot run.
 set -euo pipefail
@@ -25,8 +25,8 @@ main() {
     fi
     cargo build --quiet --locked --manifest-path benches/league/entries/chitchat/Cargo.toml --target-dir "$home/rust"
     repeatable Rust "$home/rust/debug/chitchat-nodes"
-    if ! go_is_new_enough; then
-        skip Go "Go 1.27 or later is missing"
+    if ! command -v go >/dev/null; then
+        skip Go "go is not installed"
     elif [[ -z ${GO_SOURCES:-} ]] && ! download_sources >&2; then
         skip Go "the sources of memberlist are missing, and apt-get cannot download them"
     else
@@ -78,11 +78,6 @@ memberlist() {
     go test examples/library/go/rumormill{,_test}.go
     examples/library/go/build.sh "$GOPATH/src/github.com/hashicorp/memberlist" "$home/memberlist" --repair
     repeatable Go "$home/memberlist"
-}
-
-go_is_new_enough() {
-    local version
-    version=$(go version 2>/dev/null) && [[ $version =~ go1\.([0-9]+) ]] && ((BASH_REMATCH[1] >= 27))
 }
 
 # Unpacks Debian's packages of memberlist and everything that it imports, without installing them.

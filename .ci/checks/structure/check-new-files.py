@@ -130,7 +130,8 @@ def copy_go_package(directory: pathlib.Path, module: pathlib.Path) -> None:
         if "github.com/hashicorp/memberlist" in code:
             sources.insert(0, HELPERS / "go/transport.go")
 
-    (module / "go.mod").write_text("module vetted\n\ngo 1.27\n")
+    # `go mod tidy` adds the version of the installed Go.
+    (module / "go.mod").write_text("module vetted\n")
     for path in [*sources, *directory.glob("go.mod"), *directory.glob("go.sum")]:
         shutil.copy(path, module)
 
