@@ -1,172 +1,140 @@
-//! Decides whether the new result is worse than the old one.
+//! A comparison from its pairs to its verdict, and the summary that it saves.
 
-mod wording;
+use std::collections::BTreeMap;
 
 use itertools::Itertools;
-use rumormill_results::{Invocation, Report, Status, ThresholdResult, metric::RegressionRule};
-use rumormill_scenario::Protocols;
-
-use crate::{
-    ComparedMetric, ComparedPoint, Conclusion, Diff, Failures, Finding, InvalidResults, ReadRecording,
-    SettingDifferences, Sides, comparable,
-    criteria::Criteria,
-    failures::Outcomes,
-    method, regression,
-    report::{self, find_row},
-    sides::row_name,
-    thresholds,
+use rumormill_report::answer::{MAX_CONTRASTED_VARIANTS, contrast};
+use rumormill_results::{
+    Invocation, Metric, Row, Status, Summary, SummaryKind, ThresholdResult, Unit, Value, metric,
 };
 
-/// A comparison of two `run` or `compare` results.
+use crate::{
+    ComparedMetric, Conclusion, Criteria, Diff, Finding, InvalidResults, Judgment, Pairing, SideRow, Sides,
+    comparable, diff::Place, load, pairing::Pair,
+};
+
+/// The number of message types that explain a failed bandwidth.
+const NAMED_TYPES: usize = 2;
+
+/// A comparison of two results, or of two settings in one.
 #[derive(Clone, Debug)]
-pub struct Comparison {
-    /// The overall outcome.
-    pub conclusion: Conclusion,
+pub struct Comparison<'a> {
+    /// The compared rows.
+    pub pairing: Pairing<'a>,
     /// The per-metric changes.
     pub diff: Diff,
-    /// The user's thresholds, followed by a failed entry for each regression that they don't cover.
-    pub thresholds: Vec<ThresholdResult>,
-    /// The names of those that failed.
-    pub failures: Failures,
-    /// The conclusion as a status.
-    pub status: Status,
-    /// The differences between the scenarios.
-    pub settings: SettingDifferences,
-    /// The runs, paired by sweep point and variant.
-    pub sides: Sides<Vec<ComparedPoint>>,
-    pub(crate) both_sides: Report,
+    /// The verdict.
+    pub judgment: Judgment,
+    /// The metrics that failed in each pair.
+    pub(crate) failures: Vec<Vec<Metric>>,
 }
 
-impl Comparison {
-    /// Compares two results. `protocols` supplies the `[node]` defaults.
+impl<'a> Comparison<'a> {
+    /// Judges the pairs. Two settings of one result only pass or fail if `criteria` has thresholds or selects metrics.
     ///
     /// # Errors
-    /// If a result is not valid.
-    pub fn of_results(
-        sides: Sides<Vec<ComparedPoint>>,
-        criteria: &Criteria,
-        protocols: &Protocols,
-        read_recording: ReadRecording<'_>,
-    ) -> Result<Self, InvalidResults> {
-        let mut comparison = Self::new(sides, criteria, protocols, read_recording)?;
-        if !comparison.settings.experiment_settings.is_empty() {
-            comparison.skip_evaluation(Conclusion::NotComparable);
-        }
-        Ok(comparison)
-    }
-
-    /// Compares two settings of one experiment, as returned by [`crate::split_by_setting`]. The comparison
-    /// passes or fails only if `criteria` has thresholds or selects metrics.
-    ///
-    /// # Errors
-    /// If a result is not valid.
-    pub fn of_settings(
-        sides: Sides<Vec<ComparedPoint>>,
-        criteria: &Criteria,
-        protocols: &Protocols,
-        read_recording: ReadRecording<'_>,
-    ) -> Result<Self, InvalidResults> {
-        let mut comparison = Self::new(sides, criteria, protocols, read_recording)?;
-        if !criteria.is_explicit() {
-            comparison.skip_evaluation(Conclusion::NotEvaluated);
-        }
-        Ok(comparison)
-    }
-
-    fn skip_evaluation(&mut self, conclusion: Conclusion) {
-        self.conclusion = conclusion;
-        self.status = conclusion.status(false);
-        self.thresholds.clear();
-        self.failures = Failures::default();
-    }
-
-    fn new(
-        mut sides: Sides<Vec<ComparedPoint>>,
-        criteria: &Criteria,
-        protocols: &Protocols,
-        read_recording: ReadRecording<'_>,
-    ) -> Result<Self, InvalidResults> {
-        comparable::check_verdicts(&sides.old, &sides.new)?;
-        let mut settings = comparable::pair(&mut sides, protocols);
-
-        let variants = sides.as_ref().map(|points| node_kinds(points));
-        if settings.node_settings.is_empty() {
-            settings.node_settings.extend(variants.difference("the variant"));
-        }
-
-        let redefined = method::redefined(&sides);
-        let both_sides = report::collect(&sides, &redefined, read_recording);
-        for saved in sides.old.iter_mut().flat_map(|point| &mut point.saved) {
-            method::remove(&redefined, &mut saved.run);
-        }
-
-        let diff = Diff { redefined, ..regression::evaluate(&sides, criteria) };
-        let mut outcomes = thresholds::evaluate(criteria, &diff, &sides, &both_sides.summary);
-        outcomes.add_vanished_rows(&settings.vanished_rows);
-        let Outcomes { results: thresholds, failures } = outcomes;
-
-        // Thresholds let a comparison of few runs go ahead, but can't vouch for another metric in `--only`, or for
-        // a safety violation that has grown.
-        let needs_test = |row: &ComparedMetric| {
-            let is_less_safe =
-                row.metric.regression_rule() == Some(RegressionRule::Safety) && row.new > row.old;
-            thresholds.is_empty()
-                || (is_less_safe || criteria.only.contains(&row.metric))
-                    && !thresholds::has_threshold(row, &thresholds)
+    /// If a row is invalid, unless it is a new one whose own nodes are to blame, or if a disturbance may have
+    /// hidden a regression of a load test.
+    pub fn new(mut pairing: Pairing<'a>, criteria: &Criteria) -> Result<Self, InvalidResults> {
+        let (mut diff, remarks) = match pairing.sides.new.summary.is_load_test() {
+            true => load::compare(&mut pairing, criteria.min_effect)?,
+            false => (Diff::new(&pairing.pairs, criteria), Vec::new()),
         };
-        let conclusion = match Conclusion::from_thresholds(&thresholds) {
-            Conclusion::NoRegression
-                if diff.rows.iter().any(|row| row.finding == Finding::TooFewRuns && needs_test(row)) =>
-            {
-                Conclusion::TooFewRuns
+        let is_gate = pairing.across.is_none() || criteria.is_explicit();
+        comparable::check_validity(&pairing.sides, is_gate && pairing.is_comparable())?;
+        let mut judgment = if is_gate { Judgment::new(&pairing, &diff, criteria) } else { Judgment::none() };
+        judgment.remarks.extend(remarks);
+
+        let mut by_name = BTreeMap::<_, Vec<_>>::new();
+        for result in &judgment.answer.results {
+            for check in result.checks.iter().filter(|check| check.has_failed()) {
+                by_name.entry(&check.row).or_default().extend(result.metric());
             }
-            Conclusion::NoRegression if diff.rows.iter().any(ComparedMetric::may_hide_traffic) => {
-                Conclusion::Bounded
+        }
+        let failures = pairing.pairs.iter().map(|pair| by_name.remove(&pair.name()).unwrap_or_default());
+        let failures = failures.collect_vec();
+
+        for (index, (pair, failed)) in pairing.pairs.iter().zip(&failures).enumerate() {
+            if pairing.is_comparable() && failed.iter().any(|metric| metric.unit == Unit::Rate) {
+                diff.grew_most.extend(grew_most(&Place::new(index, pair), pair));
             }
-            conclusion => conclusion,
+        }
+        Ok(Self { pairing, diff, judgment, failures })
+    }
+
+    /// The rows of each side. [`summary`](Self::summary) lists them in this order.
+    pub fn rows(&self) -> Sides<&[SideRow<'a>]> {
+        self.pairing.sides.as_ref().map(|side| &side.rows[..])
+    }
+
+    /// The rows of both sides, named after their side, with the outcome of the comparison.
+    pub fn summary(&self, invocation: Invocation) -> Summary {
+        let Self { pairing, judgment, .. } = self;
+        let statuses = ThresholdResult::statuses(&judgment.answer.results);
+        let mut rows = Vec::new();
+        for (side, name) in pairing.sides.iter().zip(pairing.names.iter()) {
+            let is_new = *name == pairing.names.new;
+            let has_variants = side.only_variant().is_none();
+            for SideRow { row, runs, .. } in &side.rows {
+                let row = Row {
+                    variant: if has_variants { format!("{name} {}", row.variant) } else { name.clone() },
+                    point: row.point.without(pairing.across.as_deref().unwrap_or_default()),
+                    status: statuses.get(&row.name()).copied().filter(|_| is_new).unwrap_or_default(),
+                    relative: None,
+                    differences: Vec::new(),
+                    ..(*row).clone()
+                };
+                rows.push((row, runs.clone()));
+            }
+        }
+
+        let mut summary = Summary::of_rows(rows);
+        // The remedies of these warnings are for a scenario that can't be measured, but the baseline has measured it.
+        summary.warnings.retain(|warning| !warning.invalidates);
+        Summary {
+            invocation,
+            scenario: "diff".to_owned(),
+            kind: SummaryKind::Diff,
+            status: judgment.status,
+            thresholds: judgment.answer.results.clone(),
+            conclusion: Some(self.title()),
+            ..summary
+        }
+    }
+
+    fn title(&self) -> String {
+        let source = self.pairing.sides.new.summary;
+        if self.judgment.conclusion != Conclusion::NotEvaluated {
+            return self.judgment.answer.title(source);
+        }
+
+        // The title is about the point with the largest change.
+        let Pairing { pairs, across, .. } = &self.pairing;
+        let size = |index| {
+            let changed = self.diff.of_pair(index).iter();
+            let changed = changed.filter(|row| matches!(row.finding, Finding::Worse | Finding::Better));
+            changed.filter_map(|row| Some(row.change?.ln_1p().abs())).fold(0.0, f64::max)
         };
-        let status = conclusion.status(criteria.is_explicit());
-        Ok(Self { conclusion, diff, thresholds, failures, status, settings, sides, both_sides })
+        let order = (0..pairs.len()).sorted_by(|&left, &right| size(right).total_cmp(&size(left)));
+        let ranked = order.map(|index| &pairs[index]).collect_vec();
+        let label = &ranked[0].point_label;
+
+        let compared = ranked.iter().filter(|pair| pair.point_label == *label).take(MAX_CONTRASTED_VARIANTS);
+        let compared = compared.flat_map(|pair| pair.rows.iter());
+        let rows = compared.unique_by(|own| own.index).map(|SideRow { row, runs, .. }| {
+            let point = row.point.pairs().filter(|(key, _)| across.as_deref() == Some(key)).collect();
+            (Row { point, status: Status::Ok, ..(*row).clone() }, runs.clone())
+        });
+        let summary = Summary { ratio_metric: source.ratio_metric, ..Summary::of_rows(rows) };
+        contrast(&Summary { scenario: source.scenario.clone(), ..summary }, label)
     }
 }
 
-/// Lists the distinct sync strategies, using the protocol name for variants that have none.
-fn node_kinds(points: &[ComparedPoint]) -> String {
-    let runs = points.iter().flat_map(ComparedPoint::runs);
-    let kinds = runs.map(|run| {
-        run.details.strategy.as_ref().map_or(run.labels.protocol.as_str(), |strategy| &strategy.name)
+/// The message types that gained the most bytes. Even a summary without its runs has these figures.
+fn grew_most(place: &Place, pair: &Pair<'_>) -> impl Iterator<Item = ComparedMetric> {
+    let all = metric::BANDWIDTH_FOR.parts().into_iter().map(|metric| {
+        ComparedMetric::new(place, metric, pair.rows().map(|row| Value::exact(row.metrics.or_zero(metric))))
     });
-    kinds.sorted().dedup().join(", ")
-}
-
-impl Comparison {
-    /// The summary of both sides, with the outcome of the comparison.
-    pub fn report(&self, invocation: Invocation) -> Report {
-        let mut report = self.both_sides.clone();
-        let summary = &mut report.summary;
-        summary.invocation = invocation;
-        summary.status = self.status;
-        summary.thresholds.clone_from(&self.thresholds);
-
-        for point in &self.sides.new {
-            for variant in point.variant_names() {
-                let name = row_name(&point.name, variant);
-                let checks = self
-                    .thresholds
-                    .iter()
-                    .flat_map(|result| &result.checks)
-                    .filter(|check| check.row == name);
-                if let Some(row) = find_row(summary, "new", point, variant) {
-                    summary.rows[row].status = checks
-                        .filter(|check| check.undecided.is_none())
-                        .map(|check| Status::from_passed(check.passed))
-                        .max()
-                        .unwrap_or_default();
-                }
-            }
-        }
-
-        summary.conclusion = Some(self.outcome(summary).0);
-        report
-    }
+    all.filter(ComparedMetric::has_risen)
+        .k_largest_by(NAMED_TYPES, |left, right| left.rise().total_cmp(&right.rise()))
 }

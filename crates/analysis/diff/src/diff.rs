@@ -1,13 +1,13 @@
 //! The differences between two results, metric by metric.
 
 use derive_more::Display;
-use rumormill_results::{Metric, Unit, Value, significance::TTest};
-use serde::Serialize;
+use rumormill_results::{Better, Metric, Undecided, Value, significance::TTest};
+use serde::{Serialize, Serializer, ser::SerializeMap};
 
-use crate::Sides;
+use crate::{Sides, pairing::Pair};
 
 /// The differences between two results.
-#[derive(Clone, Debug, PartialEq, Serialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct Diff {
     /// The number of repetitions on the old and new side, or the minimum if it varies between points.
     pub repetitions: [usize; 2],
@@ -15,52 +15,69 @@ pub struct Diff {
     pub min_effect: f64,
     /// The significance level, applied after correcting for multiple tests.
     pub significance: f64,
-    /// The compared metrics, grouped by sweep point and variant.
+    /// The compared metrics, in the order of their pairs of rows.
     pub rows: Vec<ComparedMetric>,
     /// The evaluated metrics that the old side has and the new side lacks.
     pub vanished: Vec<UnmatchedMetric>,
     /// The metrics that would be evaluated, but that the old side lacks.
     pub not_in_baseline: Vec<UnmatchedMetric>,
-    /// The metrics whose definition differs between the two method versions. The baseline counts as lacking them.
+    /// Those of them that the old side has with another definition.
     pub redefined: Vec<Metric>,
+    /// For each row whose bandwidth fails, the message types that grew most. Their means are the rows' figures.
+    pub grew_most: Vec<ComparedMetric>,
+    /// The outcomes of load tests. Empty for other results.
+    pub variants: Vec<RateChange>,
+}
+
+/// The pair of rows that a metric belongs to.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub(crate) struct Place {
+    /// The sweep point's name. Empty outside a sweep.
+    point: String,
+    variant: String,
+    /// The index in [`Pairing::pairs`](crate::Pairing).
+    #[serde(skip)]
+    pub(crate) pair: usize,
+}
+
+impl Place {
+    pub(crate) fn new(index: usize, pair: &Pair<'_>) -> Self {
+        Self { point: pair.point_label.clone(), variant: pair.variant_label(), pair: index }
+    }
 }
 
 /// A metric that only one side reports.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct UnmatchedMetric {
-    /// The sweep point's name. Empty outside a sweep.
-    pub point: String,
-    /// Name of the variant.
-    pub variant: String,
+    #[serde(flatten)]
+    pub(crate) place: Place,
     /// The metric.
     pub metric: Metric,
+}
+
+/// The sustained rate of one row in two load tests.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct RateChange {
+    /// The name of the new row.
+    pub name: String,
+    /// The old rate in writes per second.
+    pub old: f64,
+    /// The new rate in writes per second.
+    pub new: f64,
+    /// Whether the breaking point moved by more than the tolerance.
+    pub finding: Finding,
 }
 
 /// One metric on both sides.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct ComparedMetric {
-    /// The sweep point's name. Empty outside a sweep.
-    pub point: String,
-    /// Name of the variant.
-    pub variant: String,
+    #[serde(flatten)]
+    pub(crate) place: Place,
     /// The metric.
     pub metric: Metric,
-    /// The mean of the old runs.
-    pub old: f64,
-    /// The mean of the new runs.
-    pub new: f64,
-    /// The standard deviation across the old runs, if there are several.
-    pub old_stddev: Option<f64>,
-    /// The standard deviation across the new runs, if there are several.
-    pub new_stddev: Option<f64>,
-    /// Whether `old` is only a lower bound, because a run ended before the measured event.
-    pub old_is_bound: bool,
-    /// Whether `new` is only a lower bound.
-    pub new_is_bound: bool,
-    /// Whether `old` is marked with `!`, because it depends on the machine.
-    pub old_is_marked: bool,
-    /// Whether `new` is marked with `!`.
-    pub new_is_marked: bool,
+    /// The mean of each side's runs.
+    #[serde(flatten, serialize_with = "serialize_means")]
+    pub means: Sides<Value>,
     /// The change relative to the old value. `None` if the old value is 0.
     pub change: Option<f64>,
     /// The two-sided p-value after the Benjamini-Hochberg correction, if the metric was tested.
@@ -70,13 +87,25 @@ pub struct ComparedMetric {
     pub interval: Option<[f64; 2]>,
     #[serde(skip)]
     pub(crate) test: Option<TTest>,
-    /// Whether it wasn't evaluated because a lower bound leaves open which side is larger.
+    /// Why it has no verdict, although it should have one.
     #[serde(skip)]
-    pub(crate) is_order_unknown: bool,
+    pub(crate) undecided: Option<Undecided>,
     /// Whether the metric can fail the comparison, by default or through a threshold.
     pub is_judged: bool,
     /// The result of the test.
     pub finding: Finding,
+}
+
+/// Writes `old`, `old_stddev`, `old_is_bound` and `old_is_marked`, and the same for the new side.
+fn serialize_means<S: Serializer>(means: &Sides<Value>, serializer: S) -> Result<S::Ok, S::Error> {
+    let mut map = serializer.serialize_map(None)?;
+    for (side, mean) in [("old", means.old), ("new", means.new)] {
+        map.serialize_entry(side, &mean.number)?;
+        map.serialize_entry(&format!("{side}_stddev"), &mean.stddev)?;
+        map.serialize_entry(&format!("{side}_is_bound"), &mean.is_lower_bound)?;
+        map.serialize_entry(&format!("{side}_is_marked"), &mean.is_invalid)?;
+    }
+    map.end()
 }
 
 /// The result of comparing one metric.
@@ -93,7 +122,7 @@ pub enum Finding {
     #[display("better")]
     Better,
     /// Within the tolerance.
-    #[display("small")]
+    #[display("within tolerance")]
     Small,
     /// Beyond the tolerance, but the runs vary too much to rule out noise.
     #[display("not significant")]
@@ -107,61 +136,51 @@ pub enum Finding {
 }
 
 impl Diff {
-    /// Returns the metrics that regressed.
-    pub fn regressions(&self) -> impl Iterator<Item = &ComparedMetric> {
-        self.rows.iter().filter(|row| row.finding == Finding::Worse)
+    /// The metrics of the pair with this index.
+    pub(crate) fn of_pair(&self, index: usize) -> &[ComparedMetric] {
+        let [start, end] =
+            [index, index + 1].map(|pair| self.rows.partition_point(|row| row.place.pair < pair));
+        &self.rows[start..end]
+    }
+
+    /// Why a metric of `not_in_baseline` is there.
+    pub(crate) fn absence(&self, metric: Metric) -> Undecided {
+        if self.redefined.contains(&metric) { Undecided::Redefined } else { Undecided::NotInBaseline }
     }
 }
 
 impl ComparedMetric {
     /// Creates a row that has yet to be evaluated.
-    pub(crate) fn new(point: &str, variant: &str, metric: Metric, Sides { old, new }: Sides<Value>) -> Self {
+    pub(crate) fn new(place: &Place, metric: Metric, means: Sides<Value>) -> Self {
         Self {
-            point: point.to_owned(),
-            variant: variant.to_owned(),
+            place: place.clone(),
             metric,
-            old: old.number,
-            new: new.number,
-            old_stddev: old.stddev,
-            new_stddev: new.stddev,
-            old_is_bound: old.is_lower_bound,
-            new_is_bound: new.is_lower_bound,
-            old_is_marked: old.is_invalid,
-            new_is_marked: new.is_invalid,
-            change: Some((new.number - old.number) / old.number.abs()).filter(|change| change.is_finite()),
+            means,
+            change: Some(means.new.number / means.old.number - 1.0).filter(|change| change.is_finite()),
             p_value: None,
             interval: None,
             test: None,
-            is_order_unknown: false,
+            undecided: None,
             is_judged: false,
             finding: Finding::NotEvaluated,
         }
     }
 
-    /// Whether this is a judged byte rate whose lower bound leaves open if it has grown.
-    pub(crate) fn may_hide_traffic(&self) -> bool {
-        let is_open = self.new_is_bound || self.old_is_bound && self.new > self.old;
-        is_open && self.is_judged && self.metric.unit == Unit::Rate
+    /// The absolute change.
+    pub(crate) fn rise(&self) -> f64 {
+        self.means.new.number - self.means.old.number
     }
 
-    pub(crate) const fn is_marked(&self) -> bool {
-        self.old_is_marked || self.new_is_marked
+    pub(crate) fn has_risen(&self) -> bool {
+        self.rise() > 0.0
     }
 
-    pub(crate) const fn means(&self) -> Sides<Value> {
-        Sides {
-            old: Value {
-                stddev: self.old_stddev,
-                is_lower_bound: self.old_is_bound,
-                is_invalid: self.old_is_marked,
-                number: self.old,
-            },
-            new: Value {
-                stddev: self.new_stddev,
-                is_lower_bound: self.new_is_bound,
-                is_invalid: self.new_is_marked,
-                number: self.new,
-            },
+    /// Whether the change is for the better or for the worse.
+    pub(crate) fn direction(&self) -> Finding {
+        if self.has_risen() == (self.metric.better == Better::Higher) {
+            Finding::Better
+        } else {
+            Finding::Worse
         }
     }
 }

@@ -1,32 +1,27 @@
-//! Regression detection between two results. This crate performs no I/O.
+//! Regression detection between two summaries. This crate performs no I/O.
 //!
-//! Start with [`Comparison`]. `comparable` validates both results and finds the settings that differ,
-//! `regression` tests each metric, `thresholds` decides what fails, `conclusion` and `contrast` word the outcome, and `layout`
-//! renders the resulting [`Diff`]. [`LoadComparison`] is the equivalent for load tests.
+//! ```text
+//! two Sides ─► Pairing ─► Diff ─► Judgment ─► Summary, Layout
+//! ```
+//!
+//! Start with [`Pairing`], which matches the rows and finds the settings that differ, and [`Comparison`], which takes
+//! the other steps. `regression` finds the changes between runs, and `load` those between load tests. `gate` judges
+//! both kinds alike.
 
-mod across;
 mod comparable;
 mod comparison;
-mod conclusion;
-mod contrast;
-mod criteria;
 mod diff;
-mod failures;
+mod gate;
 mod layout;
 mod load;
 mod method;
+mod pairing;
 mod regression;
-mod report;
 mod sides;
-mod thresholds;
 
-pub use across::split_by_setting;
 pub use comparable::{InvalidResults, SettingDifferences};
 pub use comparison::Comparison;
-pub use conclusion::Conclusion;
-pub use criteria::Criteria;
-pub use diff::{ComparedMetric, Diff, Finding, UnmatchedMetric};
-pub use failures::Failures;
-pub use load::{LoadComparison, LoadDiff, RateChange};
-pub use report::ReadRecording;
-pub use sides::{ComparedPoint, SavedRun, Sides};
+pub use diff::{ComparedMetric, Diff, Finding, RateChange, UnmatchedMetric};
+pub use gate::{Conclusion, Criteria, Judgment};
+pub use pairing::Pairing;
+pub use sides::{Side, SideRow, Sides};

@@ -7,7 +7,8 @@
 
 use itertools::Itertools;
 use rumormill_results::{
-    Better, GATED_LOSSES, Metric, MetricGroup, Run, Threshold, Unit, Value, main_message_types,
+    Conditions, GATED_LOSSES, Metric, MetricGroup, NotChecked, Row, RunEntry, Threshold, Undecided, Unit,
+    Value, main_message_types,
     metric::{self, RegressionRule},
     significance::{
         COST_TOLERANCE, Correction, Evidence, MetricTest, SIGNIFICANCE, TOLERANCE, judged_metrics,
@@ -15,77 +16,50 @@ use rumormill_results::{
     },
 };
 
-use crate::{ComparedMetric, ComparedPoint, Criteria, Diff, Finding, Sides, UnmatchedMetric};
+use crate::{
+    ComparedMetric, Criteria, Diff, Finding, SideRow, Sides, UnmatchedMetric, diff::Place, method,
+    pairing::Pair,
+};
 
 /// The least change that counts without a t-test, which has little power with three runs. Three healthy runs
 /// are all worse than three others one time in 20, but rarely by this much.
 const SHIFT_TOLERANCE: f64 = 0.25;
 
-/// Compares the sweep points and variants with matching names.
-pub(crate) fn evaluate(sides: &Sides<Vec<ComparedPoint>>, criteria: &Criteria) -> Diff {
-    let mut diff = Diff {
-        repetitions: [usize::MAX; 2],
-        min_effect: criteria.min_effect.unwrap_or(TOLERANCE),
-        significance: SIGNIFICANCE,
-        rows: Vec::new(),
-        vanished: Vec::new(),
-        not_in_baseline: Vec::new(),
-        redefined: Vec::new(),
-    };
-
-    for old in &sides.old {
-        if let Some(new) = sides.new.iter().find(|new| new.name == old.name) {
-            diff.add_point(Sides { old, new }, criteria);
-        }
-    }
-
-    for row in &mut diff.rows {
-        row.is_judged |= criteria.thresholds.iter().any(|threshold| threshold.metric() == row.metric);
-    }
-
-    let tested: Vec<_> = diff.rows.iter_mut().filter_map(|row| Some((row.test?, row))).collect();
-    let Correction { p_values, level } =
-        Correction::new(&Vec::from_iter(tested.iter().map(|(test, _)| test.p_value())));
-
-    for ((test, row), corrected) in tested.into_iter().zip(p_values) {
-        row.p_value = Some(corrected);
-        if row.metric.unit != Unit::Count && row.change.is_some() {
-            row.interval = Some(test.interval(level).map(f64::exp_m1));
-        }
-        if row.finding == Finding::NotSignificant && corrected <= SIGNIFICANCE {
-            row.finding = row.direction();
-        }
-    }
-
-    // If the new value may be larger than it seems, it can show a regression, but can't rule one out.
-    for row in diff.rows.iter_mut().filter(|row| row.new_is_bound) {
-        if matches!(row.finding, Finding::Same | Finding::Small | Finding::NotSignificant | Finding::Better) {
-            row.finding = Finding::NotEvaluated;
-            row.is_order_unknown = true;
-        }
-    }
-    diff
-}
-
-fn evaluated_metrics(criteria: &Criteria, runs: &[&Run]) -> Vec<Metric> {
-    if !criteria.only.is_empty() {
-        return criteria.only.clone();
-    }
-
-    judged_metrics(runs, runs.iter().all(|run| run.conditions.boots_by_joining()))
-}
-
-/// The evaluated metrics, followed by those with thresholds and by others that help to explain a change.
-fn listed_metrics(evaluated: &[Metric], criteria: &Criteria, runs: &[&Run]) -> Vec<Metric> {
-    let compared = Metric::all().filter(|metric| metric.is_compared()).chain(main_message_types(runs));
-    let mut others: Vec<_> = criteria.thresholds.iter().map(Threshold::metric).chain(compared).collect();
-
-    // Tails come from the pooled samples rather than from a mean.
-    others.retain(|metric| metric.tail_quantile().is_none());
-    evaluated.iter().copied().chain(others).unique().collect_vec()
-}
-
 impl Diff {
+    /// Tests the metrics of each pair.
+    pub(crate) fn new(pairs: &[Pair<'_>], criteria: &Criteria) -> Self {
+        let mut diff = Self {
+            repetitions: [usize::MAX; 2],
+            min_effect: criteria.min_effect.unwrap_or(TOLERANCE),
+            significance: SIGNIFICANCE,
+            ..Self::default()
+        };
+        for (index, pair) in pairs.iter().enumerate() {
+            diff.add_pair(&Place::new(index, pair), pair.rows.as_ref(), criteria);
+        }
+
+        diff.redefined = diff.redefined.into_iter().unique().collect();
+
+        let tested: Vec<_> = diff.rows.iter_mut().filter_map(|row| Some((row.test?, row))).collect();
+        let Correction { p_values, level } =
+            Correction::new(&Vec::from_iter(tested.iter().map(|(test, _)| test.p_value())));
+        for ((test, row), corrected) in tested.into_iter().zip(p_values) {
+            row.p_value = Some(corrected);
+            if row.metric.unit != Unit::Count && row.change.is_some() {
+                row.interval = Some(test.interval(level).map(f64::exp_m1));
+            }
+            if row.finding == Finding::NotSignificant && corrected <= SIGNIFICANCE {
+                row.finding = row.direction();
+            }
+        }
+
+        for row in &mut diff.rows {
+            row.doubt(diff.repetitions[1]);
+            row.is_judged |= criteria.thresholds.iter().any(|threshold| threshold.metric() == row.metric);
+        }
+        diff
+    }
+
     pub(crate) const fn cost_tolerance(&self) -> f64 {
         self.min_effect.max(COST_TOLERANCE)
     }
@@ -94,99 +68,152 @@ impl Diff {
         self.min_effect.max(SHIFT_TOLERANCE)
     }
 
-    fn add_point(&mut self, points: Sides<&ComparedPoint>, criteria: &Criteria) {
-        for name in points.old.variant_names() {
-            let all_runs = points.map(|point| point.runs_of(name));
-            let evaluated = &evaluated_metrics(criteria, &[&all_runs.old[..], &all_runs.new].concat());
-            let runs = paired_runs([&all_runs.old, &all_runs.new]);
-            self.count_runs(runs.each_ref().map(Vec::len).into());
+    fn add_pair(&mut self, place: &Place, sides: Sides<&SideRow<'_>>, criteria: &Criteria) {
+        let rows = sides.map(|own| own.row);
+        let runs = paired_runs([&sides.old.runs, &sides.new.runs]);
+        self.repetitions = [0, 1].map(|side| self.repetitions[side].min(runs[side].len()));
 
-            let unmatched =
-                |metric| UnmatchedMetric { point: points.old.name.clone(), variant: name.to_owned(), metric };
-            let vanished = evaluated.iter().copied().filter(|&metric| has_vanished(metric, &all_runs));
-            self.vanished.extend(vanished.map(unmatched));
+        // Nothing can hide lost data: neither `--only`, nor a defect that distorts all other figures.
+        let chosen = if rows.new.status.is_valid() { chosen_metrics(criteria, sides) } else { Vec::new() };
+        let evaluated = chosen.iter().copied().chain(GATED_LOSSES).unique().collect_vec();
 
-            let named = criteria.thresholds_of(points.new, name).map(Threshold::metric);
-            let wanted = evaluated_metrics(criteria, &all_runs.new).into_iter().chain(named).unique();
-            self.not_in_baseline.extend(wanted.filter(|&metric| is_new(metric, &all_runs)).map(unmatched));
+        for metric in listed_metrics(&evaluated, criteria, rows) {
+            let is_evaluated = evaluated.contains(&metric);
+            let unmatched = UnmatchedMetric { place: place.clone(), metric };
+            let must_stay = chosen.contains(&metric) || is_evaluated && must_report_loss(metric, rows);
+            if must_stay && has_vanished(metric, sides) {
+                self.vanished.push(unmatched.clone());
+            }
 
-            // `--only` can't hide lost data.
-            let evaluated = &evaluated.iter().copied().chain(GATED_LOSSES).unique().collect_vec();
-            for metric in listed_metrics(evaluated, criteria, &runs.concat()) {
-                if evaluated.contains(&metric)
-                    && let Some(means) = new_violation(metric, &all_runs)
-                {
-                    let row = ComparedMetric::new(&points.old.name, name, metric, means);
-                    self.rows.push(ComparedMetric { finding: Finding::Worse, is_judged: true, ..row });
-                } else if let Some(samples) = MetricTest::new(metric, &runs) {
-                    let row = ComparedMetric::new(&points.old.name, name, metric, samples.means.into());
-                    self.add_row(row, &samples, evaluated);
-                }
+            let figures = sides.map(|own| own.figure(metric));
+            let is_redefined = method::is_redefined(rows, metric);
+            if is_evaluated && let Some(means) = new_violation(metric, sides) {
+                let row = ComparedMetric::new(place, metric, means);
+                self.rows.push(ComparedMetric { finding: Finding::Worse, is_judged: true, ..row });
+            } else if !is_redefined && let Some(samples) = MetricTest::new(metric, &runs) {
+                let [old, new] = samples.means;
+                let row = ComparedMetric::new(place, metric, Sides { old, new });
+                self.rows.push(if is_evaluated { self.test(row, &samples) } else { row });
+            } else if !is_redefined && let Some((old, new)) = figures.old.zip(figures.new) {
+                // Either the summary doesn't list it for each run, or the seeds that both sides share lack it.
+                self.rows.push(ComparedMetric::new(place, metric, Sides { old, new }));
+            } else if is_evaluated && figures.new.is_some() {
+                self.not_in_baseline.push(unmatched);
+                self.redefined.extend(is_redefined.then_some(metric));
             }
         }
     }
 
-    fn count_runs(&mut self, runs: Sides<usize>) {
-        let [old, new] = self.repetitions;
-        self.repetitions = [old.min(runs.old), new.min(runs.new)];
-    }
-
-    /// Adds a row with a provisional finding. Significance is decided later, once all p-values are known.
-    fn add_row(&mut self, mut row: ComparedMetric, samples: &MetricTest, evaluated: &[Metric]) {
+    /// Gives a row its provisional finding. Significance is decided later, once all p-values are known.
+    fn test(&self, mut row: ComparedMetric, samples: &MetricTest) -> ComparedMetric {
         let rule = row.metric.regression_rule();
         let change = samples.relative_change();
         let is_tolerated_cost = rule == Some(RegressionRule::Cost) && change <= self.cost_tolerance();
         let has_shifted =
             rule == Some(RegressionRule::Shift) && samples.are_disjoint && change > self.shift_tolerance();
 
-        row.is_judged = evaluated.contains(&row.metric);
-        row.finding = match samples.evidence {
-            _ if !row.is_judged => Finding::NotEvaluated,
-            Evidence::Marked => Finding::NotEvaluated,
-            Evidence::Same => Finding::Same,
-            _ if is_tolerated_cost => Finding::Small,
-            Evidence::TooFewRuns => Finding::TooFewRuns,
-            Evidence::OrderUnknown => {
-                row.is_order_unknown = true;
-                Finding::NotEvaluated
-            }
-            Evidence::FailsOnOneSide => row.direction(),
+        row.is_judged = true;
+        match samples.evidence {
+            Evidence::Marked => row.undecided = Some(Undecided::Marked),
+            Evidence::Same => row.finding = Finding::Same,
+            _ if is_tolerated_cost => row.finding = Finding::Small,
+            Evidence::TooFewRuns => row.finding = Finding::TooFewRuns,
+            Evidence::OrderUnknown => row.undecided = Some(Undecided::LowerBound),
+            Evidence::FailsOnOneSide => row.finding = row.direction(),
             Evidence::Tested(test) => {
                 // Every tested row takes part in the correction, even if its change is small. Selecting rows by
                 // their outcome would understate the number of tests.
                 row.test = Some(test);
-                if has_shifted {
+                row.finding = if has_shifted {
                     row.direction()
                 } else if change <= self.min_effect {
                     Finding::Small
                 } else {
-                    // `evaluate` replaces this if the corrected p-value is low enough.
                     Finding::NotSignificant
-                }
+                };
             }
-        };
-        self.rows.push(row);
+        }
+        row
     }
 }
 
+impl ComparedMetric {
+    /// Takes back a reassuring finding that the runs don't support.
+    fn doubt(&mut self, runs: usize) {
+        let Sides { old, new } = self.means;
+        // A t-test on a few counts that vary a lot can miss a hundredfold rise.
+        let loses_more = self.metric.regression_rule() == Some(RegressionRule::Safety)
+            && self.metric.is_error_count()
+            && new.number * runs as f64 > tolerated_losses(old.number * runs as f64);
+
+        match self.finding {
+            Finding::Worse | Finding::NotEvaluated => {}
+            Finding::NotSignificant if loses_more => self.finding = Finding::TooFewRuns,
+            Finding::TooFewRuns => {}
+            // If the new value may be larger than it seems, it can show a regression, but can't rule one out.
+            _ if new.is_lower_bound => {
+                self.finding = Finding::NotEvaluated;
+                self.undecided = Some(Undecided::LowerBound);
+            }
+            _ if old.is_lower_bound && self.has_risen() && self.metric.unit == Unit::Rate => {
+                self.undecided = Some(Undecided::LowerBound);
+            }
+            _ => {}
+        }
+        if self.finding == Finding::TooFewRuns {
+            self.undecided = Some(Undecided::TooFewRuns);
+        }
+    }
+}
+
+/// Twice the losses that the baseline leads us to expect, plus three standard deviations of a Poisson count. That is
+/// 0 if the baseline lost nothing.
+pub(crate) fn tolerated_losses(expected: f64) -> f64 {
+    2.0 * expected + 3.0 * expected.sqrt()
+}
+
+fn chosen_metrics(criteria: &Criteria, sides: Sides<&SideRow<'_>>) -> Vec<Metric> {
+    if !criteria.only.is_empty() {
+        return criteria.only.clone();
+    }
+    let has_joined = sides.iter().all(|own| own.row.cluster().is_some_and(Conditions::boots_by_joining));
+    judged_metrics(&[&sides.old.runs[..], &sides.new.runs].concat(), has_joined)
+}
+
+/// The evaluated metrics, followed by those with thresholds and by others that help to explain a change.
+fn listed_metrics(evaluated: &[Metric], criteria: &Criteria, rows: Sides<&Row>) -> Vec<Metric> {
+    let types = main_message_types(&[&rows.old.metrics, &rows.new.metrics]);
+    let compared = Metric::all().filter(|metric| metric.is_compared()).chain(types);
+    let mut others: Vec<_> = criteria.thresholds.iter().map(Threshold::metric).chain(compared).collect();
+
+    // Tails come from the pooled samples rather than from a mean.
+    others.retain(|metric| metric.tail_quantile().is_none());
+    evaluated.iter().copied().chain(others).unique().collect_vec()
+}
+
 /// The means of a safety metric, if some new run violated it and no old run is known to have.
-fn new_violation(metric: Metric, runs: &Sides<Vec<&Run>>) -> Option<Sides<Value>> {
+fn new_violation(metric: Metric, sides: Sides<&SideRow<'_>>) -> Option<Sides<Value>> {
     if metric.regression_rule() != Some(RegressionRule::Safety) {
         return None;
     }
 
-    let means = runs.as_ref().map(|side| {
-        let counts: Vec<_> = side.iter().map(|run| run.metrics.or_zero(metric)).collect();
-        let is_lower_bound = side.iter().any(|run| !run.metrics.has(metric));
+    let means = sides.map(|own| {
+        let counts: Vec<_> = own.runs.iter().map(|run| run.metrics.or_zero(metric)).collect();
+        let is_lower_bound = own.runs.iter().any(|run| !run.metrics.has(metric));
         Value { is_lower_bound, ..Value::mean(&counts) }
     });
     (means.old.number == 0.0 && means.new.number > 0.0).then_some(means)
 }
 
-/// Whether only the new runs have a metric. A safety violation needs no baseline.
-fn is_new(metric: Metric, runs: &Sides<Vec<&Run>>) -> bool {
-    let is_measured = runs.as_ref().map(|side| side.iter().any(|run| run.metrics.has(metric)));
-    is_measured.new && !is_measured.old && new_violation(metric, runs).is_none()
+/// Whether the new row has to count this kind of loss because the old one did, whatever the user chose to check.
+/// Another protocol may have no replicas to compare, but any library can report checksums.
+pub(crate) fn must_report_loss(metric: Metric, Sides { old, new }: Sides<&Row>) -> bool {
+    let is_same_protocol =
+        old.setup.as_ref().zip(new.setup.as_ref()).is_some_and(|(old, new)| old.protocol == new.protocol);
+    let lacks_checksums = metric == metric::DIVERGED && new.not_checked == Some(NotChecked::NoChecksums);
+    new.status.is_valid()
+        && must_be_reported_again(metric, old.metrics.number(metric).filter(|_| old.has_measured(metric)))
+        && (metric.group != MetricGroup::Consistency || is_same_protocol || lacks_checksums)
 }
 
 /// Whether an old value means that the new side must have the metric too. A library only reports `lost-keys` if
@@ -196,44 +223,30 @@ pub(crate) fn must_be_reported_again(metric: Metric, old: Option<f64>) -> bool {
 }
 
 /// Whether the old runs have a metric that the new ones lack.
-fn has_vanished(metric: Metric, runs: &Sides<Vec<&Run>>) -> bool {
-    if !runs.old.iter().any(|run| must_be_reported_again(metric, run.metrics.number(metric))) {
+fn has_vanished(metric: Metric, sides: Sides<&SideRow<'_>>) -> bool {
+    let Sides { old, new } = sides;
+    if !old.runs.iter().any(|run| must_be_reported_again(metric, run.metrics.number(metric))) {
         return false;
     }
 
-    let is_measured = |run: &&Run| run.metrics.has(metric);
-    let in_all = runs.as_ref().map(|side| side.iter().all(is_measured));
-    let in_any = runs.as_ref().map(|side| side.iter().any(is_measured));
-
+    let is_measured = |run: &&RunEntry| run.metrics.has(metric);
+    let in_all = sides.map(|own| own.runs.iter().all(is_measured));
+    let is_absent = !new.runs.iter().any(is_measured);
     match metric.group {
         // A single unchecked run can hide any amount of divergence.
         MetricGroup::Consistency if in_all.old => !in_all.new,
         // Whether a short outage leaves a node behind depends on the seed and on the protocol. Catch-up has
         // only vanished if a run doesn't track versions, or has no writes to show that it does.
         MetricGroup::CatchUp => {
-            in_all.old
-                && !in_any.new
-                && runs
-                    .new
-                    .iter()
-                    .any(|run| run.details.is_catch_up_unreported || run.metrics.count(metric::WRITES) == 0)
+            let is_unreported = new.row.setup.as_ref().is_some_and(|setup| setup.is_catch_up_unreported);
+            let is_idle = new.runs.iter().any(|run| run.metrics.count(metric::WRITES) == 0);
+            in_all.old && is_absent && (is_unreported || is_idle)
         }
         // `--across` may compare a cluster with zones to one without.
         _ if metric == metric::BANDWIDTH_CROSS_ZONE => {
-            !in_any.new && runs.new.iter().any(|run| run.conditions.network.zones > 1)
+            is_absent && new.row.cluster().is_some_and(|cluster| cluster.network.zones > 1)
         }
-        _ => !in_any.new,
-    }
-}
-
-impl ComparedMetric {
-    /// Whether the change is for the better or for the worse.
-    pub(crate) fn direction(&self) -> Finding {
-        if (self.new > self.old) == (self.metric.better == Better::Higher) {
-            Finding::Better
-        } else {
-            Finding::Worse
-        }
+        _ => is_absent,
     }
 }
 

@@ -4,14 +4,11 @@ use std::ops::Add;
 
 use itertools::Itertools;
 use rumormill_results::{
-    Bottleneck, Check, LimitCause, LoadResult, LoadStep, Metric, MetricGroup, Status, StepPurpose, Summary,
+    Bottleneck, LimitCause, LoadResult, LoadStep, Metric, MetricGroup, Row, Status, StepPurpose, Summary,
     SummaryKind, Threshold, ThresholdResult, Verdict, VerdictStatus, code, merge_warnings, metric,
 };
 
 use crate::variant_test::VariantTest;
-
-/// The threshold that every load test has implicitly. It appears only if no other one explains the failure.
-const SOME_RATE: &str = "sustained > 0";
 
 /// Adds the outcome of each test, which replaces the status and the warnings of the steps. `steps` has one
 /// entry per row.
@@ -28,10 +25,7 @@ pub(crate) fn conclude(summary: &mut Summary, steps: &[LoadStep], tests: &[Varia
     let mut results = Vec::new();
     for (index, test) in tests.iter().enumerate() {
         let mut verdict = test.verdict();
-        let mut result = outcome(index, test, steps, summary, &mut verdict);
-        if verdict.status.is_valid() {
-            judge(&mut result, test, summary);
-        }
+        let result = outcome(index, test, steps, summary, &mut verdict);
 
         // This is how the rates get into the CSV and Prometheus files.
         if let Some(row) = result.row.filter(|_| result.is_conclusive()) {
@@ -44,6 +38,13 @@ pub(crate) fn conclude(summary: &mut Summary, steps: &[LoadStep], tests: &[Varia
     }
 
     summary.warnings = merge_warnings(&Vec::from_iter(results.iter().map(LoadResult::name).zip(&verdicts)));
+    summary.kind = SummaryKind::Load(results.clone());
+    summary.thresholds = judge(summary, tests);
+
+    let statuses = ThresholdResult::statuses(&summary.thresholds);
+    for result in &mut results {
+        result.status = result.status.max(statuses.get(&result.name()).copied().unwrap_or_default());
+    }
     summary.status = results.iter().map(|result| result.status).max().unwrap_or(Status::Invalid);
     summary.kind = SummaryKind::Load(results);
 }
@@ -107,7 +108,11 @@ fn outcome(
     LoadResult {
         variant: test.variant.name.clone(),
         point: test.point.clone(),
-        status: if verdict.status == VerdictStatus::Stopped { Status::Stopped } else { Status::Invalid },
+        status: match verdict.status {
+            VerdictStatus::Valid => Status::Pass,
+            VerdictStatus::Stopped => Status::Stopped,
+            VerdictStatus::Saturated | VerdictStatus::Invalid => Status::Invalid,
+        },
         sustained: sustained.unwrap_or(0.0),
         highest_passing: sustained.map_or(0.0, |rate| search.highest_passing(rate)),
         convergence_limit: test.light_load.limit_seconds,
@@ -128,42 +133,31 @@ fn outcome(
     }
 }
 
-/// Checks the thresholds of a finished test, and sets its status.
-fn judge(result: &mut LoadResult, test: &VariantTest<'_>, summary: &mut Summary) {
-    let row = summary.reported_step(result);
-    let check = |threshold: &Threshold| {
-        let metric = threshold.metric();
-        let value = match metric.group {
-            MetricGroup::Load => result.value(metric),
-            _ => row.and_then(|row| row.metrics.get(metric)),
-        };
-        let passed = value.is_some_and(|value| threshold.accepts(value.number, value.is_lower_bound));
-        let mut check = Check {
-            insufficient_sample_count: row.and_then(|row| row.samples.too_few_for(metric)),
-            ..Check::new(result.name(), passed, value, metric.unit)
-        };
-        if let Some(row) = row
-            && result.step_thresholds.contains(&threshold.to_string())
-        {
-            check = check.require_all_samples(threshold, &row.metrics, test.step_thresholds.iter());
-        }
-        ThresholdResult::new(threshold, vec![check])
-    };
+/// Checks the thresholds of the finished tests.
+fn judge(summary: &Summary, tests: &[VariantTest<'_>]) -> Vec<ThresholdResult> {
+    let given = tests.iter().flat_map(|test| test.step_thresholds.iter().chain(&test.rate_thresholds));
+    let given = given.cloned().collect_vec();
+    let outcomes = summary.outcome_rows(&given);
+    let finished = tests.iter().zip(&outcomes).filter(|(_, row)| row.status.is_valid());
 
-    let mut outcomes: Vec<_> =
-        test.all_step_thresholds().iter().chain(&test.rate_thresholds).map(check).collect();
-    if result.sustained == 0.0 && outcomes.iter().all(|outcome| outcome.passed) {
-        outcomes.push(check(&Threshold::parse(SOME_RATE, false).expect("the threshold is valid")));
-    }
-    result.status = Status::from_passed(outcomes.iter().all(|outcome| outcome.passed));
-
-    for mut outcome in outcomes {
-        match summary.thresholds.iter_mut().find(|known| known.threshold == outcome.threshold) {
-            Some(known) => {
-                known.passed &= outcome.passed;
-                known.checks.append(&mut outcome.checks);
+    // Each test may have its own default limit.
+    let mut limited: Vec<(Threshold, Vec<&Row>)> = Vec::new();
+    for (test, row) in finished.clone() {
+        for threshold in test.all_step_thresholds().into_iter().chain(test.rate_thresholds.clone()) {
+            match limited.iter_mut().find(|(known, _)| *known == threshold) {
+                Some((_, rows)) => rows.push(row),
+                None => limited.push((threshold, vec![row])),
             }
-            None => summary.thresholds.push(outcome),
         }
     }
+
+    let mut results = Vec::from_iter(limited.into_iter().map(|(threshold, rows)| {
+        if given.contains(&threshold) {
+            return threshold.evaluate(&rows, &given);
+        }
+        // The default limit allows as many missing deliveries as a step does.
+        threshold.conclude(rows.into_iter().map(|row| (row, threshold.check(row))).collect())
+    }));
+    results.extend(ThresholdResult::failed_rates(&finished.map(|(_, row)| row).collect_vec(), &results));
+    results
 }

@@ -1,15 +1,10 @@
 //! Locates and loads saved results for `report` and `diff`.
 
-use std::{
-    collections::BTreeMap,
-    path::{Path, PathBuf},
-    sync::Arc,
-};
+use std::path::{Path, PathBuf};
 
-use rumormill_diff::SavedRun;
 use rumormill_protocol::Error;
 use rumormill_report::read_histograms;
-use rumormill_results::{Metric, Metrics, Point, Report, Row, Run, RunEntry, Summary, SummaryKind};
+use rumormill_results::{Report, Run, Summary};
 use rumormill_sweep::files::{
     charts::load_row_charts,
     confined, read_text_inside,
@@ -82,14 +77,6 @@ impl SavedResult {
         self.directory.clone().filter(|_| matches!(self.content, Content::Run(_)))
     }
 
-    /// `None` for a single run.
-    pub(crate) fn into_summary(self) -> Option<Summary> {
-        match self.content {
-            Content::Summary(summary) => Some(*summary),
-            Content::Run(_) => None,
-        }
-    }
-
     /// The summary without chart data.
     pub(crate) fn into_bare_report(self) -> Report {
         match self.content {
@@ -133,90 +120,6 @@ fn explain(error: Error, file: &Path, parent: &Path) -> Error {
     Error::input(format!("`{}` is not a saved result", file.display())).hint(hint)
 }
 
-/// The runs of a saved result, without their histograms and time series.
-pub(crate) struct SavedRuns {
-    /// The finished runs. Never empty.
-    pub(crate) runs: Vec<SavedRun>,
-    /// Whether every planned run was measured.
-    pub(crate) is_complete: bool,
-}
-
-/// Reads the runs of a whole result, or a single run. `path` is a directory or its main JSON file.
-pub(crate) fn read_runs(path: &Path) -> Result<SavedRuns, Error> {
-    let SavedResult { content, directory } = SavedResult::open(path)?;
-    let directory = directory.as_deref().map(staging::current);
-    let summary = match content {
-        Content::Summary(summary) => *summary,
-        Content::Run(mut run) => {
-            run.labels.point = Point::default();
-            return Ok(SavedRuns {
-                runs: vec![SavedRun { directory, ..SavedRun::from(*run) }],
-                is_complete: true,
-            });
-        }
-    };
-
-    let directory_of = |run: &RunEntry| {
-        let run_dir = directory.as_ref()?.join(&run.directory);
-        run_dir.join(RESULT).exists().then_some(run_dir)
-    };
-    let has_file = |run: &RunEntry| directory_of(run).is_some();
-    if summary.kind != SummaryKind::Diff
-        && !summary.runs.iter().any(has_file)
-        && let Some(restored) = restore_runs(&summary)
-    {
-        // Otherwise, `diff` would silently skip the metric.
-        let is_present = |metric| restored.runs.iter().any(|saved| saved.run.metrics.has(metric));
-        let mut expected = Metric::all().filter(|&metric| metric.is_listed() && summary.has(metric));
-        if let Some(metric) = expected.find(|&metric| !is_present(metric)) {
-            return Err(Error::input(format!("`{}` doesn't list each run's {metric}", path.display()))
-                .hint("measure it again"));
-        }
-        return Ok(restored);
-    }
-
-    let rows = rows_by_name(&summary);
-    let mut runs = Vec::new();
-    for entry in &summary.runs {
-        let Some(directory) = directory_of(entry) else { continue };
-        let Some((_, metrics)) = rows.get(&entry.point.row_name(&entry.variant)) else { continue };
-        let run = read_run(&directory.join(RESULT))?;
-        let mut saved = SavedRun { run, directory: Some(directory), row_metrics: Arc::clone(metrics) };
-        // A resumed sweep may have more parameters than when the run was saved.
-        saved.run.labels.point = entry.point.clone();
-        if entry.repetition > 1 {
-            saved.keep_only_as_repetition();
-        }
-        runs.push(saved);
-    }
-
-    if runs.is_empty() {
-        return Err(Error::input(format!("`{}` contains no finished runs", path.display()))
-            .hint("rerun the original command with `--resume`"));
-    }
-    let is_complete =
-        runs.len() == summary.runs.len() && summary.runs.iter().all(|run| run.verdict.is_some());
-    Ok(SavedRuns { runs, is_complete })
-}
-
-/// Each row, with a copy of its metrics for its runs to share.
-fn rows_by_name(summary: &Summary) -> BTreeMap<String, (&Row, Arc<Metrics>)> {
-    summary.rows.iter().map(|row| (row.name(), (row, Arc::new(row.metrics.clone())))).collect()
-}
-
-/// The runs of a summary that was saved without them, or `None` if none has finished.
-fn restore_runs(summary: &Summary) -> Option<SavedRuns> {
-    let rows = rows_by_name(summary);
-    let restore = |entry: &RunEntry| {
-        let (row, metrics) = rows.get(&entry.point.row_name(&entry.variant))?;
-        Some(SavedRun { run: row.restore_run(entry)?, directory: None, row_metrics: Arc::clone(metrics) })
-    };
-
-    let runs: Vec<_> = summary.runs.iter().filter_map(restore).collect();
-    let is_complete = runs.len() == summary.runs.len();
-    (!runs.is_empty()).then_some(SavedRuns { runs, is_complete })
-}
-
 fn with_chart_data(summary: Summary, result_dir: &Path) -> Result<Report, Error> {
     let scenario_toml = read_text_inside(result_dir, SCENARIO).ok();
     let mut report = Report { summary, scenario_toml, ..Report::default() };
@@ -249,7 +152,7 @@ pub(crate) fn read_summary(result_dir: &Path) -> Result<Option<Summary>, Error> 
         .map_err(|error| error.context(format!("in {}", result_dir.display())))
 }
 
-fn read_run(file: &Path) -> Result<Run, Error> {
+pub(crate) fn read_run(file: &Path) -> Result<Run, Error> {
     result::read(file).map_err(|error| {
         if error.hints.is_empty() { error.hint(EXPECTED) } else { error }.context(file.display())
     })

@@ -22,7 +22,7 @@ use rumormill_coordinator::{
     StallMonitor, TimedEvent, processes_in,
 };
 use rumormill_protocol::{Command, Error, NodeId, Status, Time};
-use rumormill_results::{Histogram, MachineUsage, Problem, Severity::Invalid};
+use rumormill_results::{Histogram, MachineUsage, Problem, Severity::Invalid, code};
 use tracing::{debug, info};
 
 use crate::{
@@ -199,7 +199,7 @@ impl ProgramCluster {
                 "{name} exited unexpectedly ({exit}). Check the node logs for the cause, then rerun. Its \
                  log ends with:\n{log}"
             );
-            let problem = Problem::new(Invalid, "node-exited", text);
+            let problem = Problem::new(Invalid, code::NODE_EXITED, text);
             if !self.has_booted {
                 return Err(Error::failed(problem.text));
             }

@@ -23,10 +23,13 @@ use rumormill_results::{
 };
 
 pub use self::{
-    comparison::{Claim, Ratio},
+    comparison::{Claim, MAX_CONTRASTED_VARIANTS, Ratio},
     figure::{Change, Figure},
     shown_run::ShownRun,
-    wording::description,
+    wording::{
+        description,
+        diff::{DiffAnswer, contrast},
+    },
 };
 pub(crate) use self::{figure::is_clear_winner, view::View};
 use trouble::Trouble;
@@ -49,7 +52,7 @@ pub struct Answer<'a> {
 pub enum Finding<'a> {
     /// The result is invalid, or was stopped.
     Incomplete,
-    /// What `diff` concluded from the runs, which its summary doesn't have.
+    /// The title of a [`DiffAnswer`], which the summary of a `diff` has saved.
     Conclusion(&'a str),
     /// The rates that a load test sustained.
     SustainedRates,

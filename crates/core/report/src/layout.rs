@@ -12,7 +12,9 @@ pub(crate) mod stages;
 mod table;
 mod zones;
 
-use rumormill_results::{Histograms, Invocation, Report, Status, Summary, ThresholdResult, Warning, raise};
+use rumormill_results::{
+    Histograms, Invocation, Metric, Report, Status, Summary, ThresholdResult, Warning, raise,
+};
 
 use crate::Answer;
 
@@ -46,6 +48,8 @@ pub struct Layout {
     pub conditions: Vec<Fact>,
     /// The tables, labeled values and histograms.
     pub blocks: Vec<Block>,
+    /// The latencies that failed in a `diff`, whose distributions HTML draws below the blocks.
+    pub overlays: Vec<Overlay>,
     /// What the built-in checks found.
     pub checks: Vec<Notice>,
     /// The outcome of each threshold.
@@ -67,6 +71,17 @@ pub enum Block {
     Facts(Vec<Fact>),
     /// The distributions of a single row. Only the terminal draws them from here, because HTML has charts.
     Histograms(Histograms),
+}
+
+/// The CDFs of an old and a new row in one chart.
+#[derive(Clone, Debug)]
+pub struct Overlay {
+    /// The distribution.
+    pub metric: Metric,
+    /// The indexes of the rows.
+    pub rows: [usize; 2],
+    /// What the rows have in common.
+    pub label: String,
 }
 
 /// A labeled line of text.
@@ -144,6 +159,7 @@ impl Layout {
             invocation: summary.invocation.clone(),
             conditions: conditions::describe(summary),
             blocks,
+            overlays: Vec::new(),
             checks: checks::checks(&answer),
             thresholds: summary.thresholds.clone(),
             sources: checks::sources(summary),

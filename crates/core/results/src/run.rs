@@ -220,11 +220,10 @@ impl Run {
     }
 }
 
-/// The bandwidth metrics of the message types that matter in some of these runs, largest first.
-pub fn main_message_types(runs: &[&Run]) -> Vec<Metric> {
+/// The bandwidth metrics of the message types that matter in some of these runs or rows, largest first.
+pub fn main_message_types(all: &[&Metrics]) -> Vec<Metric> {
     let largest_fraction = |part: Metric| {
-        let fractions =
-            runs.iter().map(|run| run.metrics.or_zero(part).abs() / run.metrics.or_zero(metric::BANDWIDTH));
+        let fractions = all.iter().map(|own| own.or_zero(part).abs() / own.or_zero(metric::BANDWIDTH));
         fractions.fold(0.0, f64::max)
     };
 

@@ -11,7 +11,7 @@ mod t_test;
 pub use self::{
     correction::Correction,
     rows::{Outcome, RowTests},
-    samples::{Evidence, MetricTest, Sample, judged_metrics, paired_runs},
+    samples::{Evidence, MetricTest, judged_metrics, paired_runs},
     t_test::TTest,
 };
 

@@ -24,7 +24,7 @@ use serde::{Deserialize, Serialize};
 use self::builder::stems;
 use crate::{
     Check, Conditions, Diagnostic, Evidence, Metric, Metrics, NotChecked, StageResult, Threshold,
-    ThresholdResult, VerdictStatus, Warning, metric,
+    ThresholdResult, Verdict, VerdictStatus, Warning, merge_warnings, metric,
 };
 
 pub use self::{
@@ -195,6 +195,27 @@ impl Summary {
     pub const FILE: &str = "summary.json";
     /// Incremented whenever a field is renamed, removed or changes its unit.
     pub const SCHEMA_VERSION: u32 = 5;
+
+    /// Collects rows of other summaries, each with its runs, which take on its name. The warnings are those of these runs.
+    pub fn of_rows<'a>(rows: impl IntoIterator<Item = (Row, Vec<&'a RunEntry>)>) -> Self {
+        let (rows, runs): (Vec<_>, Vec<_>) = rows.into_iter().unzip();
+        let mut summary = Self { schema_version: Self::SCHEMA_VERSION, rows, ..Self::default() };
+        let mut verdicts = Vec::new();
+        for ((row, stem), runs) in summary.rows.iter().zip(summary.file_stems()).zip(runs) {
+            for run in runs.into_iter().sorted_by_key(|run| run.repetition) {
+                verdicts.push((row.name(), Verdict { warnings: run.warnings.clone(), ..Verdict::default() }));
+                summary.runs.push(RunEntry {
+                    directory: format!("{stem}-r{}", run.repetition),
+                    variant: row.variant.clone(),
+                    point: row.point.clone(),
+                    ..run.clone()
+                });
+            }
+        }
+        summary.warnings =
+            merge_warnings(&Vec::from_iter(verdicts.iter().map(|(name, own)| (name.clone(), own))));
+        summary
+    }
 
     /// Whether the rows have more than one point, or are the steps of a load test.
     pub fn is_sweep(&self) -> bool {

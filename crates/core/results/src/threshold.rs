@@ -1,12 +1,14 @@
 //! Pass/fail criteria such as `convergence-p99 < 2s` or `bandwidth{variant=delta} < 2kB/s`.
 
 mod check;
+mod judge;
 
 use rumormill_protocol::Error;
 
-use crate::{Better, Metric, MetricGroup, Run, Unit, Value, metric};
+use crate::{Better, Metric, MetricGroup, Unit, metric};
 
 pub use self::check::*;
+pub(crate) use self::judge::evaluate_all;
 
 /// Once there is any threshold, these counts must be zero, unless they have a threshold of their own.
 pub const GATED_LOSSES: [Metric; 3] = [metric::UNDELIVERED, metric::DIVERGED, metric::LOST_KEYS];
@@ -133,20 +135,6 @@ impl Threshold {
         }
     }
 
-    /// Whether the change from `old` to `new` passes, or `None` if that depends on the true value of a lower bound.
-    fn accepts_change(&self, old: Value, new: Value) -> Option<bool> {
-        let change = new.change_from(old).number;
-        let least = if old.is_lower_bound { -1.0 } else { change };
-        let most = if new.is_lower_bound { f64::INFINITY } else { change };
-        let is_accepted = self.accepts(least, false);
-        (is_accepted == self.accepts(most, false)).then_some(is_accepted)
-    }
-
-    /// Whether a single run passes, or `None` if it didn't measure the metric.
-    pub fn is_met_by(&self, run: &Run) -> Option<bool> {
-        run.metrics.get(self.metric).map(|value| self.accepts(value.number, value.is_lower_bound))
-    }
-
     /// If this is an absolute upper bound on the latency of writes or crashes, the metric that counts those that
     /// never arrived. A percentile can look fine however many of the slowest are missing.
     pub fn missing_samples(&self) -> Option<Metric> {
@@ -194,8 +182,8 @@ impl Threshold {
 
 #[cfg(test)]
 mod tests {
-
     use super::*;
+    use crate::Value;
 
     fn parse(text: &str) -> Threshold {
         Threshold::parse(text, true).expect("a valid threshold")
@@ -238,8 +226,12 @@ mod tests {
             (at_least(10.0), exact(12.0), None),
             (at_least(10.0), at_least(10.0), None),
         ] {
-            assert_eq!(parse("recovery <= +10%").accepts_change(old, new), expected, "{old:?} {new:?}");
-            assert_eq!(parse("recovery > +10%").accepts_change(old, new), expected.map(|passes| !passes));
+            let verdict = |text| {
+                let check = parse(text).check_change(String::new(), Some(old), Some(new));
+                check.undecided.is_none().then_some(check.passed)
+            };
+            assert_eq!(verdict("recovery <= +10%"), expected, "{old:?} {new:?}");
+            assert_eq!(verdict("recovery > +10%"), expected.map(|passes| !passes));
         }
     }
 

@@ -13,6 +13,9 @@ pub use rumormill_protocol::format_count as count;
 /// The placeholder for a value that wasn't measured.
 pub const NO_VALUE: &str = "–";
 
+/// Stands for the relative change of a value that used to be 0.
+pub const FROM_ZERO: &str = "from 0";
+
 const BYTES: [&str; 6] = [" B", " kB", " MB", " GB", " TB", " PB"];
 const RATES: [&str; 6] = [" B/s", " kB/s", " MB/s", " GB/s", " TB/s", " PB/s"];
 const BIT_RATES: [&str; 5] = [" bit/s", " kbit/s", " Mbit/s", " Gbit/s", " Tbit/s"];

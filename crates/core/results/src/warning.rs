@@ -26,15 +26,15 @@ pub struct Warning {
 }
 
 impl Warning {
-    /// The problem in a few plain words, for a reader who sees neither its text nor the list of codes.
-    pub fn phrase(&self) -> String {
-        let known = PHRASES.iter().find(|(code, _)| *code == self.code);
-        known.map_or_else(|| self.code.replace('-', " "), |(_, phrase)| (*phrase).to_owned())
+    /// The problem with this code in a few plain words, for a reader who sees neither its text nor the list of codes.
+    pub fn phrase(code: &str) -> String {
+        let known = PHRASES.iter().find(|(own, _)| *own == code);
+        known.map_or_else(|| code.replace('-', " "), |(_, phrase)| (*phrase).to_owned())
     }
 }
 
 /// The codes that don't read well as words.
-const PHRASES: [(&str, &str); 14] = [
+const PHRASES: [(&str, &str); 21] = [
     ("collapsed", "the cluster fell apart"),
     ("cpu-full", "a full CPU"),
     ("cpu-not-modeled", "CPU time isn't modeled"),
@@ -42,9 +42,16 @@ const PHRASES: [(&str, &str); 14] = [
     ("dead-data", "mostly obsolete state"),
     ("diverged", "wrong or missing data"),
     ("drift", "traffic was still changing"),
+    ("failed-boot", "the cluster never formed"),
+    ("incomplete-state", "the initial state didn't reach all nodes"),
     ("link-full", "a full link"),
+    ("no-crash-round", "the cluster didn't recover from its faults"),
+    ("node-exited", "nodes exited"),
+    ("nothing-measured", "nothing was sent or written"),
     ("not-converged", "some latencies are lower bounds"),
     ("recipe-without-steady-after", "rare traffic may be missing"),
+    ("rejected-writes", "the nodes rejected writes"),
+    ("split-cluster", "the cluster ended in several parts"),
     ("stall", "a stalled process"),
     ("sync-behind", "skipped sync rounds"),
     ("unsupported", "part of the scenario was skipped"),

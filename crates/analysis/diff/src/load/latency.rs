@@ -33,13 +33,17 @@ const MIN_P99_WRITES: u64 = 100;
 pub(super) struct Test<'a> {
     pub(super) summary: &'a Summary,
     pub(super) result: &'a LoadResult,
+    index: usize,
 }
 
 impl<'a> Test<'a> {
+    pub(super) fn new(summary: &'a Summary, index: usize) -> Self {
+        Self { summary, result: &summary.load_tests()[index], index }
+    }
+
     fn steps(self) -> impl Iterator<Item = (&'a LoadStep, &'a Row)> {
-        let index = self.summary.load_tests().iter().position(|test| test == self.result);
         let steps = self.summary.rows.iter().filter_map(|row| Some((row.step.as_ref()?, row)));
-        steps.filter(move |(step, _)| index.is_some_and(|index| step.belongs_to_search(index)))
+        steps.filter(move |(step, _)| step.belongs_to_search(self.index))
     }
 
     /// The convergence latency that a step must keep, and its limit in seconds.
@@ -104,7 +108,7 @@ pub(super) fn have_the_same_curve(lower: Test<'_>, higher: Test<'_>, tolerance: 
         && rates.is_some_and(|(lower, higher)| lower >= higher * (1.0 - tolerance))
 }
 
-/// The new convergence limit, if it rose too much. The shared one alone would hide a slowdown of a fast variant.
+/// The relative rise of the convergence limit, if it is too large. The shared one alone would hide a slowdown of a fast variant.
 pub(super) fn raised_limit(tests: Sides<Test<'_>>) -> Option<f64> {
     let shared = tests.map(|test| test.result.convergence_limit);
     let own = tests.map(|test| test.result.own_convergence_limit);
@@ -113,7 +117,7 @@ pub(super) fn raised_limit(tests: Sides<Test<'_>>) -> Option<f64> {
             && new > old * (1.0 + LIMIT_TOLERANCE)
             && is_beyond_noise(tests, Sides { old, new }).unwrap_or(true)
         {
-            return Some(new);
+            return Some(new / old - 1.0);
         }
     }
     None

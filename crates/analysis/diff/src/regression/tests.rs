@@ -1,14 +1,16 @@
 //! Tests of the regression rule on synthetic runs.
 
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
 use rand::RngExt;
 use rumormill_protocol::seeded_rng;
-use rumormill_results::{Run, Statistic, Threshold, VerdictStatus};
+use rumormill_results::{
+    Histogram, Invocation, Problem, Run, Severity, Statistic, Summary, SummaryBuilder, code,
+};
 use rumormill_scenario::Protocols;
 
 use super::*;
-use crate::{Comparison, Conclusion, InvalidResults, SavedRun};
+use crate::{Comparison, Conclusion, InvalidResults, Pairing, SettingDifferences, Side};
 
 /// A run of 10 nodes with this bandwidth.
 fn run(seed: u64, bandwidth: f64) -> Run {
@@ -25,28 +27,35 @@ fn runs(first_seed: u64, bandwidths: &[f64]) -> Vec<Run> {
 }
 
 fn bandwidth_finding(old: Vec<Run>, new: Vec<Run>) -> Finding {
-    find(&evaluate(&Sides { old, new }.map(single_point), &Criteria::default()), "bandwidth-mean").finding
+    find(&diff_runs(old, new, None), "bandwidth-mean").finding
 }
 
-fn single_point(runs: Vec<Run>) -> Vec<ComparedPoint> {
-    ComparedPoint::group(runs.into_iter().map(SavedRun::from).collect())
+fn summarize(runs: &[Run]) -> Summary {
+    let plan = runs.iter().map(|run| (run.labels.point.clone(), run.labels.variant.clone(), run.seed));
+    let mut builder = SummaryBuilder::new("run", Invocation::default(), plan);
+    runs.iter().enumerate().for_each(|(index, run)| builder.add(index, run));
+    builder.summary()
 }
 
-fn comparison(sides: Sides<Vec<ComparedPoint>>, criteria: &Criteria) -> Result<Comparison, InvalidResults> {
-    Comparison::of_results(sides, criteria, &Protocols::default(), &|_, _| {})
+#[derive(Debug)]
+struct Compared {
+    conclusion: Conclusion,
+    diff: Diff,
+    settings: SettingDifferences,
 }
 
-fn compare(
-    old: Vec<ComparedPoint>,
-    new: Vec<ComparedPoint>,
-    min_effect: Option<f64>,
-) -> Result<Diff, InvalidResults> {
-    let criteria = Criteria { min_effect, ..Criteria::default() };
-    comparison(Sides { old, new }, &criteria).map(|comparison| comparison.diff)
+fn comparison(runs: Sides<Vec<Run>>, criteria: &Criteria) -> Result<Compared, InvalidResults> {
+    let summaries = runs.map(|runs| summarize(&runs));
+    let origins = BTreeMap::new();
+    let sides = summaries.as_ref().map(|summary| Side::new(summary, &summary.rows, &origins));
+    let Comparison { pairing, diff, judgment, .. } =
+        Comparison::new(Pairing::of_results(sides, &Protocols::default()), criteria)?;
+    Ok(Compared { conclusion: judgment.conclusion, diff, settings: pairing.settings })
 }
 
 fn diff_runs(old: Vec<Run>, new: Vec<Run>, min_effect: Option<f64>) -> Diff {
-    compare(single_point(old), single_point(new), min_effect).expect("the results are comparable")
+    let criteria = Criteria { min_effect, ..Criteria::default() };
+    comparison(Sides { old, new }, &criteria).expect("both results are valid").diff
 }
 
 fn find<'a>(diff: &'a Diff, metric: &str) -> &'a ComparedMetric {
@@ -65,31 +74,49 @@ fn different_experiments_and_invalid_results_are_not_evaluated() {
     let reasons = |old, new| {
         let compared = comparison(Sides { old, new }, &Criteria::default()).expect("both are valid");
         assert_eq!(compared.conclusion, Conclusion::NotComparable);
-        compared.settings.experiment_settings
+        Vec::from_iter(compared.settings.experiment_settings)
     };
 
-    let lines = reasons(single_point(vec![old.clone()]), single_point(vec![new.clone()]));
+    let lines = reasons(vec![old.clone()], vec![new.clone()]);
     assert_eq!(lines.len(), 2, "{lines:?}");
     assert!(lines[0].contains("method_version"), "{lines:?}");
     let numbers: Vec<u32> = lines[1].split(' ').filter_map(|word| word.parse().ok()).collect();
     assert_eq!(numbers, [10, 20], "{lines:?}");
 
-    let named = |name: &str| {
-        vec![ComparedPoint { name: name.into(), saved: vec![old.clone().into()], ..ComparedPoint::default() }]
+    let at = |nodes: &str| {
+        let mut run = old.clone();
+        run.labels.point = [("cluster.nodes", nodes.to_owned())].into_iter().collect();
+        run
     };
-    let lines =
-        reasons([named("cluster.nodes=10"), named("cluster.nodes=20")].concat(), named("cluster.nodes=20"));
-    assert_eq!(lines.len(), 1, "{lines:?}");
-    for name in ["OLD", "cluster.nodes=10"] {
-        assert!(lines[0].contains(name), "{name} in {lines:?}");
-    }
+    let lines = reasons(vec![at("10"), at("20")], vec![at("20")]);
+    assert_eq!(lines, ["only OLD has the sweep point cluster.nodes=10"]);
+}
 
-    new.verdict.status = VerdictStatus::Saturated;
-    let compared = compare(single_point(vec![old]), single_point(vec![new]), None);
-    let InvalidResults(lines) = compared.expect_err("the new run is saturated");
-    for name in ["NEW", "delta", "saturated"] {
-        assert!(lines[0].contains(name), "{name} in {lines:?}");
-    }
+#[test]
+fn an_invalid_new_row_is_a_regression_only_if_its_nodes_are_to_blame() {
+    let with = |problems: &[(Severity, &'static str)]| {
+        let mut side = runs(1, &[600.0; 3]);
+        for run in &mut side {
+            run.verdict.extend(problems.iter().map(|&(severity, code)| Problem::new(severity, code, "Why.")));
+        }
+        side
+    };
+    let conclusion =
+        |old, new| comparison(Sides { old, new }, &Criteria::default()).map(|found| found.conclusion);
+    let defect = (Severity::Invalid, code::INCOMPLETE_STATE);
+    let overload = (Severity::Saturated, code::CPU_OVERLOAD);
+
+    assert_eq!(conclusion(with(&[]), with(&[defect])), Ok(Conclusion::Regression));
+    let reasons = vec!["NEW delta is invalid. cpu-overload: Why.".to_owned()];
+    assert_eq!(conclusion(with(&[]), with(&[overload])), Err(InvalidResults(reasons)));
+    assert!(conclusion(with(&[]), with(&[defect, overload])).is_err());
+    assert!(conclusion(with(&[]), with(&[defect, (Severity::Stopped, code::INTERRUPTED)])).is_err());
+    assert!(conclusion(with(&[defect]), with(&[defect])).is_err());
+
+    // The scenario may be to blame.
+    let mut larger = with(&[defect]);
+    larger.iter_mut().for_each(|run| run.conditions.nodes = 20);
+    assert!(conclusion(with(&[]), larger).is_err());
 }
 
 #[test]
@@ -99,11 +126,13 @@ fn a_marked_latency_is_not_judged() {
         for variant in &mut runs {
             variant.metrics.set(metric::WRITES, 60);
 
-            variant.metrics.set(metric::CONVERGENCE.at(Statistic::Mean), Duration::from_micros(latency_us));
+            let mut latencies = Histogram::default();
+            latencies.record(Duration::from_micros(latency_us));
+            variant.set_distribution(metric::CONVERGENCE, latencies);
             variant.verdict.machine_delay_us = machine_delay_us;
             variant.mark_invalid_metrics();
         }
-        single_point(runs)
+        runs
     };
     let conclusion = |machine_delay_us, criteria: &Criteria| {
         let sides = Sides { old: side(30_000, None), new: side(90_000, machine_delay_us) };
@@ -129,8 +158,11 @@ fn a_fault_that_does_not_heal_is_a_regression() {
 
     let diff = diff_runs(side(0, Some(5.0)), side(10, None), None);
     let row = find(&diff, "recovery");
-    assert_eq!((row.finding, row.new, row.new_is_bound), (Finding::Worse, 60.0, true));
-    assert!(!row.old_is_bound);
+    assert_eq!(
+        (row.finding, row.means.new.number, row.means.new.is_lower_bound),
+        (Finding::Worse, 60.0, true)
+    );
+    assert!(!row.means.old.is_lower_bound);
 
     // "More than 60 s" is no improvement over 90 s.
     let diff = diff_runs(side(0, Some(90.0)), side(10, None), None);
@@ -230,11 +262,10 @@ fn the_false_alarm_rate_of_the_t_test_is_below_5_percent() {
             for run in &mut side {
                 run.metrics.set(metric::RECOVERY, 1.0 + random.random_range(-noise..noise));
             }
-            single_point(side)
+            side
         };
-        let pairs = (0..1_000).map(|_| Sides { old: draw(1), new: draw(first_seed) });
-        let alarms: usize =
-            pairs.map(|sides| evaluate(&sides, &Criteria::default()).regressions().count()).sum();
+        let diffs = (0..1_000).map(|_| diff_runs(draw(1), draw(first_seed), None));
+        let alarms = diffs.flat_map(|diff| diff.rows).filter(|row| row.finding == Finding::Worse).count();
         assert!(alarms < 50, "{alarms} with {noise}");
     }
 }
@@ -259,8 +290,7 @@ fn failures_in_every_run_are_a_regression_however_much_they_vary() {
 fn two_runs_pass_only_if_they_are_identical_or_meet_a_threshold() {
     let conclusion = |bandwidth, threshold: Option<&str>| {
         let thresholds = Vec::from_iter(threshold.map(|text| Threshold::parse(text, true).expect("valid")));
-        let sides =
-            Sides { old: 100.0, new: bandwidth }.map(|bandwidth| single_point(runs(1, &[bandwidth; 2])));
+        let sides = Sides { old: 100.0, new: bandwidth }.map(|bandwidth| runs(1, &[bandwidth; 2]));
         let criteria = Criteria { thresholds, ..Criteria::default() };
         comparison(sides, &criteria).expect("valid").conclusion
     };
@@ -281,9 +311,25 @@ fn a_threshold_does_not_vouch_for_more_losses_in_too_few_runs() {
         let sides = Sides { old: 5, new }.map(|undelivered| {
             let mut run = run(1, 600.0);
             run.metrics.set(metric::UNDELIVERED, undelivered);
-            single_point(vec![run])
+            vec![run]
         });
         assert_eq!(comparison(sides, &criteria).expect("valid").conclusion, expected, "{new}");
+    }
+}
+
+#[test]
+fn far_more_losses_than_a_lossy_baseline_never_pass_as_noise() {
+    for (new, expected) in [
+        ([0, 2, 1], Conclusion::NoRegression),
+        ([0, 0, 900], Conclusion::TooFewRuns),
+        ([300, 900, 300], Conclusion::Regression),
+    ] {
+        let sides = Sides { old: [0, 2, 0], new }.map(|counts| {
+            let mut side = runs(1, &[600.0; 3]);
+            side.iter_mut().zip(counts).for_each(|(run, count)| run.metrics.set(metric::UNDELIVERED, count));
+            side
+        });
+        assert_eq!(comparison(sides, &Criteria::default()).expect("valid").conclusion, expected, "{new:?}");
     }
 }
 
@@ -294,9 +340,11 @@ fn a_selected_metric_fails_unless_the_new_side_has_it() {
             let mut side = runs(1, &[600.0; 3]);
             for run in &mut side {
                 run.metrics.set(metric::WRITES, 10);
-                run.metrics.set_optional(metric::CONVERGENCE.at(Statistic::Mean), (count > 0).then_some(0.1));
+                let mut latencies = Histogram::default();
+                latencies.add_entries([(100_000, count)]);
+                run.set_distribution(metric::CONVERGENCE, latencies);
             }
-            single_point(side)
+            side
         });
         let criteria =
             Criteria { only: vec![metric::CONVERGENCE.at(Statistic::Mean)], ..Criteria::default() };

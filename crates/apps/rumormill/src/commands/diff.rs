@@ -1,13 +1,12 @@
 //! `rumormill diff`: compares two saved results and detects regressions.
 
-use std::path::{Path, PathBuf};
+mod input;
+
+use std::path::PathBuf;
 
 use clap::Args;
 use rumormill_coordinator::Registry;
-use rumormill_diff::{
-    ComparedPoint, Comparison, Conclusion, Criteria, Failures, InvalidResults, LoadComparison,
-    SettingDifferences, Sides, split_by_setting,
-};
+use rumormill_diff::{Comparison, Conclusion, Criteria, InvalidResults, Pairing, Side, Sides};
 use rumormill_protocol::{Error, parse_fraction};
 use rumormill_report::{
     Detail, Export, Layout,
@@ -15,19 +14,18 @@ use rumormill_report::{
     histogram_files, summary_files,
 };
 use rumormill_results::{
-    Better, LoadResult, Metric, MetricGroup, Report, Run, Status, Summary, SummaryKind, Threshold,
-    check_selector, metric::NODE_COSTS,
+    Better, LoadResult, Metric, MetricGroup, Report, RowCharts, Status, Summary, SummaryKind, check_selector,
+    metric::NODE_COSTS,
 };
-use rumormill_sweep::{Destination, files::result::load_recording};
-use serde::Serialize;
+use rumormill_sweep::Destination;
 use serde_json::json;
 
+use self::input::Input;
 use crate::{
     cases::unmeasured_cost,
     exit_code::{CHECK_FAILED, NOT_COMPARABLE, NOT_VALID, SUCCESS},
     invocation,
     options::{metrics, thresholds},
-    results::{self, SavedRuns},
     sweep,
     terminal::output,
 };
@@ -49,6 +47,8 @@ counts rejected-writes, undetected, unnoticed-restarts and false-positives, and 
 undelivered, diverged, lost-keys, disappeared, two-leaders and conflicting-decisions. It fails if one
 of these metrics or a whole row is missing from NEW, and lists those that are missing from OLD.
 
+Absolute thresholds apply to every row of NEW, as in `run`. A row that OLD lacks may lose no data.
+
 A metric regresses if its mean is more than 5% worse and a t-test, paired by seed where the seeds
 match, gives p <= 0.05 after the Benjamini-Hochberg correction. Both bandwidths, the two mean latencies,
 join-propagation, leave-propagation and boot also regress if they are more than 25% worse and every new
@@ -66,7 +66,7 @@ Exit codes:
   0  No regression
   1  Regression, missing metric or row, or failed threshold
   2  Invalid input
-  3  One of the results is invalid
+  3  OLD is invalid, or NEW is for a reason that doesn't lie with its nodes
   4  Too few runs, a threshold that can't be judged, or another cluster, network or workload";
 
 #[derive(Debug, Args)]
@@ -113,100 +113,87 @@ pub(crate) struct DiffArgs {
 
 /// Compares two results, prints the differences, and returns the exit code.
 pub(crate) fn run(args: &DiffArgs, registry: &Registry) -> Result<u8, Error> {
-    let min_effect = args.min_effect.as_deref().map(parse_min_effect).transpose()?;
-    let mut paths = [Some(&args.old), args.new.as_ref()].into_iter().flatten();
-    if paths.any(|path| read_load_test(path).is_ok()) {
-        compare_load_tests(args, min_effect, registry)
-    } else {
-        compare_runs(args, min_effect, registry)
-    }
-}
-
-/// Compares two results of `run` or `compare`, or the two settings of `--across`.
-fn compare_runs(args: &DiffArgs, min_effect: Option<f64>, registry: &Registry) -> Result<u8, Error> {
     let criteria = Criteria {
-        min_effect,
+        min_effect: args.min_effect.as_deref().map(parse_min_effect).transpose()?,
         thresholds: thresholds(&args.threshold, true)?,
         only: parse_only(&args.only)?,
     };
+    let open = |side: &str, path: &PathBuf| {
+        Input::open(path, &criteria.only).map_err(|error| error.context(format!("failed to load {side}")))
+    };
+    let old = open("OLD", &args.old)?;
+    let new = args.new.as_ref().map(|path| open("NEW", path)).transpose()?;
 
-    let mut saved = vec![read_runs("OLD", &args.old)?];
-    saved.extend(args.new.as_deref().map(|path| read_runs("NEW", path)).transpose()?);
-    if let Some((_, side)) = saved.iter().zip(["OLD", "NEW"]).find(|(runs, _)| !runs.is_complete) {
-        return reject(
-            args,
-            &InvalidResults(vec![format!(
-                "{side} is invalid, because some of its runs are missing. To finish it, repeat `run` or `compare` with --resume."
-            )]),
-        );
+    let inputs = Sides { old: &old, new: new.as_ref().unwrap_or(&old) };
+    let is_load_test = inputs.iter().any(|input| input.summary.is_load_test());
+    if is_load_test {
+        check_load_options(args, inputs, &criteria)?;
     }
 
-    let has_runs = saved.iter().all(|side| side.runs[0].run.origin.is_complete());
-    let mut requested =
-        criteria.thresholds.iter().map(Threshold::metric).chain(criteria.only.iter().copied());
-    if !has_runs && let Some(metric) = requested.find(|metric| !metric.is_listed()) {
-        return Err(Error::input(format!("a summary doesn't have `{metric}` for each run"))
-            .hint("pass the whole result directories, or choose a metric of runs.csv"));
-    }
-
-    let read_recording = |run: &mut Run, directory: &Path| {
-        if has_runs && let Err(error) = load_recording(run, directory) {
-            output::print_warning(&format!("ignoring the histograms in {}: {error}", directory.display()));
-        }
+    let rows = inputs.map(|input| Side::rows_of(&input.summary, &criteria.thresholds));
+    let old = Side::new(&inputs.old.summary, &rows.old, &inputs.old.origins);
+    let new = Side::new(&inputs.new.summary, &rows.new, &inputs.new.origins);
+    let pairing = match &args.across {
+        Some(settings) => Pairing::of_settings(&old, settings, registry.protocols())
+            .map_err(|error| error.context(format!("--across {settings}")))?,
+        None => Pairing::of_results(Sides { old, new }, registry.protocols()),
     };
-
-    let mut sides = saved.into_iter().map(|side| ComparedPoint::group(side.runs));
-    let old = sides.next().unwrap_or_default();
-    let compared = if let Some(settings) = &args.across {
-        let sides = split_by_setting(&old, settings)
-            .map_err(|error| error.context(format!("--across {settings}")))?;
-        Comparison::of_settings(sides, &criteria, registry.protocols(), &read_recording)
-    } else {
-        let sides = Sides { old, new: sides.next().unwrap_or_default() };
-        Comparison::of_results(sides, &criteria, registry.protocols(), &read_recording)
-    };
-    let comparison = match compared {
-        Ok(comparison) => comparison,
-        Err(rejection) => return reject(args, &rejection),
-    };
-
     for threshold in &criteria.thresholds {
-        let rows = comparison.sides.new.iter().flat_map(|compared_point| {
-            compared_point.variant_names().map(|name| (&compared_point.point, name))
-        });
-        check_selector(threshold, threshold.selector(), rows)?;
-
+        check_selector(threshold, threshold.selector(), pairing.selectable())?;
         let metric = threshold.metric();
-        let mut runs = comparison.sides.old.iter().chain(&comparison.sides.new).flat_map(ComparedPoint::runs);
-        if NODE_COSTS.contains(&metric) && !runs.any(|run| run.metrics.has(metric)) {
+        if NODE_COSTS.contains(&metric) && !inputs.iter().any(|input| input.summary.has(metric)) {
             return Err(unmeasured_cost(threshold, "these results"));
         }
     }
 
-    let report = comparison.report(invocation::current());
+    let comparison = match Comparison::new(pairing, &criteria) {
+        Ok(comparison) => comparison,
+        Err(rejection) => return reject(args, &rejection),
+    };
+    let mut report = Report { summary: comparison.summary(invocation::current()), ..Report::default() };
     let detail = Detail::new(args.all_metrics);
     let layout = comparison.layout(&report, detail);
-    let location = match &args.out {
-        Some(_) => save(args, &report, &layout)?,
-        None if args.json || args.markdown => String::new(),
-        // Saving is optional here, so that `diff` also works in a read-only directory.
-        None => {
-            save(args, &report, &layout).unwrap_or_else(|error| format!("(no report: {})", error.message))
-        }
-    };
+
+    let mut location = String::new();
+    if args.out.is_some() || !(args.json || args.markdown || is_load_test) {
+        add_chart_data(&mut report, &layout, &comparison, inputs);
+        location = match save(args, &report, &layout) {
+            // Saving is optional here, so that `diff` also works in a read-only directory.
+            Err(error) if args.out.is_none() => format!("(no report: {})", error.message),
+            saved => saved?,
+        };
+    }
 
     if args.json {
-        print_json(comparison.conclusion, &comparison.diff, &layout, &comparison.settings)?;
+        print_json(&comparison, &layout)?;
     } else if args.markdown {
         output::print(&comparison.markdown(&report, detail))?;
     } else {
-        output::print_summary(
-            &layout,
-            Vec::new(),
-            last_line(comparison.conclusion, &comparison.failures, &location),
-        )?;
+        output::print_summary(&layout, Vec::new(), location)?;
     }
-    Ok(exit_code(comparison.conclusion))
+    Ok(exit_code(comparison.judgment.conclusion))
+}
+
+/// Reads the histograms and time series that the HTML report draws.
+fn add_chart_data(report: &mut Report, layout: &Layout, comparison: &Comparison<'_>, inputs: Sides<&Input>) {
+    let rows = comparison.rows();
+    let sources =
+        rows.old.iter().map(|row| (inputs.old, row)).chain(rows.new.iter().map(|row| (inputs.new, row)));
+    let shows_histograms = report.summary.shows_histograms();
+    let is_sweep = report.summary.is_sweep();
+
+    for (index, (input, source)) in sources.enumerate() {
+        if shows_histograms {
+            report.histograms.push(input.histograms(source.index));
+        } else if layout.overlays.iter().any(|overlay| overlay.rows.contains(&index)) {
+            let histograms = input.histograms(source.index);
+            report.row_charts.insert(index, RowCharts { histograms, ..RowCharts::default() });
+        }
+        if !is_sweep && let Some(mut run) = input.first_run(source.index) {
+            run.labels.variant.clone_from(&report.summary.rows[index].variant);
+            report.first_runs.push(run);
+        }
+    }
 }
 
 /// Saves the report and returns its location. Only an earlier comparison is replaced.
@@ -222,21 +209,7 @@ fn save(args: &DiffArgs, report: &Report, layout: &Layout) -> Result<String, Err
     Ok(sweep::location(Some(out_dir.path())))
 }
 
-/// The text after the status, which is all that the tail of a CI log may show.
-fn last_line(conclusion: Conclusion, failures: &Failures, location: &str) -> String {
-    if conclusion == Conclusion::Regression { format!("{failures}  {location}") } else { location.to_owned() }
-}
-
-fn print(args: &DiffArgs, layout: &Layout, last_line: String) -> Result<(), Error> {
-    if args.markdown {
-        output::print(&markdown::render(layout))
-    } else {
-        output::print_summary(layout, Vec::new(), last_line)
-    }
-}
-
-/// Compares the sustained rates of two load tests.
-fn compare_load_tests(args: &DiffArgs, min_effect: Option<f64>, registry: &Registry) -> Result<u8, Error> {
+fn check_load_options(args: &DiffArgs, inputs: Sides<&Input>, criteria: &Criteria) -> Result<(), Error> {
     let new_path = match &args.new {
         Some(path) if args.only.is_empty() && args.out.is_none() && !args.all_metrics => path,
         _ => {
@@ -246,29 +219,20 @@ fn compare_load_tests(args: &DiffArgs, min_effect: Option<f64>, registry: &Regis
             .hint("use `rumormill diff OLD NEW` to compare their sustained rates"));
         }
     };
+    if !inputs.iter().all(|input| input.summary.is_load_test()) {
+        let path = if inputs.old.summary.is_load_test() { new_path } else { &args.old };
+        return Err(Error::input(format!("`{}` is not a load test", path.display()))
+            .hint("a load test can only be compared with another load test"));
+    }
 
-    let thresholds = thresholds(&args.threshold, true)?;
-    let old = read_load_test(&args.old)?;
-    let new = read_load_test(new_path)?;
-    for threshold in &thresholds {
+    for threshold in criteria.thresholds.iter().filter(|threshold| threshold.is_change()) {
+        // The other figures come from steps at different rates.
         if threshold.metric().group != MetricGroup::Load && !LoadResult::is_error(threshold.metric()) {
             return Err(Error::input(format!("threshold `{threshold}` doesn't apply to load tests"))
                 .hint("try 'sustained >= -10%' or 'convergence-limit <= +50%'"));
         }
-        let rows = new.load_tests().iter().map(|test| (&test.point, test.variant.as_str()));
-        check_selector(threshold, threshold.selector(), rows)?;
     }
-
-    let comparison = match LoadComparison::new(&old, &new, min_effect, &thresholds, registry.protocols()) {
-        Ok(comparison) => comparison,
-        Err(rejection) => return reject(args, &rejection),
-    };
-    if args.json {
-        print_json(comparison.conclusion, &comparison.diff, &comparison.layout, &comparison.settings)?;
-    } else {
-        print(args, &comparison.layout, last_line(comparison.conclusion, &comparison.failures, ""))?;
-    }
-    Ok(exit_code(comparison.conclusion))
+    Ok(())
 }
 
 const fn exit_code(conclusion: Conclusion) -> u8 {
@@ -284,16 +248,15 @@ const fn exit_code(conclusion: Conclusion) -> u8 {
 }
 
 fn print_json(
-    conclusion: Conclusion,
-    diff: &impl Serialize,
+    Comparison { pairing, diff, judgment, .. }: &Comparison<'_>,
     layout: &Layout,
-    settings: &SettingDifferences,
 ) -> Result<(), Error> {
+    let settings = &pairing.settings;
     output::print_json(&json!({
-        "verdict": conclusion,
+        "verdict": judgment.conclusion,
         "diff": diff,
-        "status": layout.status,
-        "thresholds": layout.thresholds,
+        "status": judgment.status,
+        "thresholds": judgment.answer.results,
         "warnings": layout.warnings,
         "reasons": settings.experiment_settings,
         "different_settings": settings.node_settings,
@@ -311,8 +274,10 @@ fn reject(args: &DiffArgs, rejection: &InvalidResults) -> Result<u8, Error> {
         "thresholds": [],
         "different_defaults": [],
         }))?;
+    } else if args.markdown {
+        output::print(&markdown::render(&rejection.layout()))?;
     } else {
-        print(args, &rejection.layout(), String::new())?;
+        output::print_summary(&rejection.layout(), Vec::new(), String::new())?;
     }
     Ok(NOT_VALID)
 }
@@ -335,17 +300,4 @@ fn parse_only(names: &[String]) -> Result<Vec<Metric>, Error> {
         .hint(format!("bound its change instead, as in `--threshold '{name} <= +10%'`")));
     }
     Ok(only)
-}
-
-/// Reads one side of the comparison.
-fn read_runs(side: &str, path: &Path) -> Result<SavedRuns, Error> {
-    results::read_runs(path).map_err(|error| error.context(format!("failed to load {side}")))
-}
-
-fn read_load_test(path: &Path) -> Result<Summary, Error> {
-    let summary = results::SavedResult::open(path)?.into_summary();
-    summary.filter(Summary::is_load_test).ok_or_else(|| {
-        Error::input(format!("`{}` is not a load test", path.display()))
-            .hint("a load test can only be compared with another load test")
-    })
 }

@@ -36,7 +36,13 @@ fn bytes_add_up_and_thresholds_see_every_error() {
             let count = row.metrics.number(metric);
             // An invalid run never passes.
             let is_valid = row.status != Status::Invalid;
-            prop_assert_eq!(threshold.passed, count == Some(0.0) && is_valid, "{} is {:?}", metric, count);
+            let has_events = match metric {
+                metric::UNDETECTED => row.metrics.or_zero(metric::FAILURES) > 0.0,
+                metric::UNDELIVERED => row.metrics.or_zero(metric::WRITES) > 0.0,
+                _ => true,
+            };
+            let passes = count == Some(0.0) && is_valid && has_events;
+            prop_assert_eq!(threshold.passed, passes, "{} is {:?}", metric, count);
         }
         bytes_add_up(row)
     });

@@ -10,7 +10,7 @@ use crate::{
     common::{Json, Warnings},
     generator::{Menu, scenarios},
     program::{BINARY, run, run_command},
-    runner::check,
+    runner::{Tally, check},
     scenario::Scenario,
 };
 
@@ -106,6 +106,7 @@ fn every_key_and_flag_in_a_warning_is_accepted() {
         .expect("valid");
     let help = stdout_of(&["run", "--help"]);
 
+    let advised = Tally::new("keys and options");
     check("advice", 30, scenarios("", &[TROUBLE]), |scenario| {
         let keys =
             stdout_of(&["keys", "--json", "--protocol", scenario.text("protocol").expect("a protocol")]);
@@ -114,6 +115,7 @@ fn every_key_and_flag_in_a_warning_is_accepted() {
         let summary = run(scenario)?.summary();
         for warning in summary.runs.iter().flat_map(|run| &run.warnings) {
             for name in names.find_iter(&warning.text).map(|found| found.as_str()) {
+                advised.add();
                 let is_key = keys.items().iter().any(|key| key["path"] == name);
                 prop_assert!(
                     is_key || name.starts_with("--") && help.contains(&format!("{name} ")),

@@ -11,7 +11,7 @@ use crate::{
     common::Json,
     generator::{NETWORK, scenarios},
     program::{BINARY, Outcome, run},
-    runner::check,
+    runner::{Tally, check},
 };
 
 const MATRICES: &str = "{ 'node.sync' = ['delta', 'delta-tree'] }, { 'node.sync' = ['digest', 'rumor'] },
@@ -35,6 +35,8 @@ fn a_title_quotes_its_rows_and_agrees_with_diff() {
     ];
     let fixed = "cluster.nodes = 10; phases.measure = '15s'; phases.crash_round = true";
 
+    let quotes = Tally::new("quoted figures");
+    let findings = Tally::new("findings of diff");
     check("answers", 12, scenarios(fixed, &[&menu, NETWORK]), |scenario| {
         let outcome = run(scenario)?;
         let summary = outcome.summary();
@@ -52,13 +54,16 @@ fn a_title_quotes_its_rows_and_agrees_with_diff() {
             Finding::Ratio(ends) => {
                 for end in ends {
                     prop_assert!(title.contains(&units::significant(end.factor)), "{title}");
+                    quotes.add();
                 }
             }
-            Finding::Range(changes) => changes.iter().try_for_each(|change| is_quoted(change, &title))?,
+            Finding::Range(changes) => {
+                changes.iter().try_for_each(|change| is_quoted(change, &title, &quotes))?;
+            }
             Finding::Contrast { axis, claims } => {
                 for change in claims.iter().flatten() {
-                    is_quoted(change, &title)?;
-                    agrees_with_diff(&outcome, axis.as_ref(), change)?;
+                    is_quoted(change, &title, &quotes)?;
+                    agrees_with_diff(&outcome, axis.as_ref(), change, &findings)?;
                 }
             }
             _ => {}
@@ -68,16 +73,22 @@ fn a_title_quotes_its_rows_and_agrees_with_diff() {
 }
 
 /// Reads the rows, rather than trusting the change's copy of their values.
-fn is_quoted(change: &Change<'_>, title: &str) -> TestCaseResult {
+fn is_quoted(change: &Change<'_>, title: &str, quotes: &Tally) -> TestCaseResult {
     for row in [change.from.row, change.to.row] {
         let number = row.metrics.number(change.metric()).expect("the row has the metric");
         prop_assert!(title.contains(&change.metric().unit.show(number)), "{title}");
+        quotes.add();
     }
     Ok(())
 }
 
 /// Checks both orders of the sides, because a change is relative to the old one.
-fn agrees_with_diff(outcome: &Outcome, axis: Option<&Parameter>, change: &Change<'_>) -> TestCaseResult {
+fn agrees_with_diff(
+    outcome: &Outcome,
+    axis: Option<&Parameter>,
+    change: &Change<'_>,
+    findings: &Tally,
+) -> TestCaseResult {
     let key = axis.map_or("variant", |axis| &axis.key);
     let [from, to] = [change.from.row, change.to.row]
         .map(|row| if axis.is_some() { row.point.value(key) } else { row.variant.clone() });
@@ -91,7 +102,8 @@ fn agrees_with_diff(outcome: &Outcome, axis: Option<&Parameter>, change: &Change
             row["metric"] == change.metric().name().as_str()
                 && (axis.is_none() || row["variant"] == change.from.row.variant.as_str())
         };
-        let Some(row) = diff["diff"]["rows"].items().iter().find(is_own) else { continue };
+        let row =
+            diff["diff"]["rows"].items().iter().find(is_own).expect("diff lists what a title contrasts");
         let allowed: &[&str] = match change.outcome {
             significance::Outcome::Differs if is_rise => &["worse", "not_evaluated"],
             significance::Outcome::Differs => &["better", "not_evaluated"],
@@ -99,6 +111,9 @@ fn agrees_with_diff(outcome: &Outcome, axis: Option<&Parameter>, change: &Change
             significance::Outcome::Unknown => continue,
         };
         prop_assert!(allowed.contains(&row["finding"].text()), "{:?}, but {row:?}", change.outcome);
+        if row["finding"] != "not_evaluated" {
+            findings.add();
+        }
     }
     Ok(())
 }

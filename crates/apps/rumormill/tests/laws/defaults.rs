@@ -7,7 +7,7 @@ use crate::{
     common::Warnings,
     generator::{ANY, Menu, scenarios},
     program::run,
-    runner::check,
+    runner::{Tally, check},
     scenario::Scenario,
     summaries::{mean, standard_deviation},
 };
@@ -46,12 +46,13 @@ fn measure(scenario: &Scenario) -> Result<Run, TestCaseError> {
 }
 
 /// Checks that the figures of `other` are within the tolerance of those of `scenario`, beyond the noise of seeds.
-fn agree(scenario: &Scenario, first: Run, other: &Scenario) -> TestCaseResult {
+fn agree(scenario: &Scenario, first: Run, other: &Scenario, pairs: &Tally) -> TestCaseResult {
     let mut sides = [vec![first], vec![measure(other)?]];
     // Only the edge of the budget may change a figure, and it says so.
     if sides.iter().any(|runs| runs[0].warns("no-congestion-control")) {
         return Ok(());
     }
+    pairs.add();
 
     let values = |runs: &[Run], figure| Vec::from_iter(runs.iter().map(|run| run.metrics.or_zero(figure)));
     let excess = |sides: &[Vec<Run>; 2], figure| {
@@ -75,36 +76,41 @@ fn agree(scenario: &Scenario, first: Run, other: &Scenario) -> TestCaseResult {
     Ok(())
 }
 
-fn agrees_with_a_careful_run(scenario: &Scenario) -> TestCaseResult {
+fn agrees_with_a_careful_run(scenario: &Scenario, pairs: &Tally) -> TestCaseResult {
     let default = measure(scenario)?;
     let careful = scenario.with(&format!(
         "fidelity = 'quic'; phases.warm_up = '{}s'; phases.measure = '{}s'",
         2.0 * default.details.warm_up_seconds + 60.0,
         3.0 * default.conditions.measured_seconds.round()
     ));
-    agree(scenario, default, &careful)
+    agree(scenario, default, &careful, pairs)
 }
 
-fn has_no_cliff(scenario: &Scenario) -> TestCaseResult {
+fn has_no_cliff(scenario: &Scenario, pairs: &Tally) -> TestCaseResult {
     let nodes = scenario.number("cluster.nodes").expect("a size");
-    agree(scenario, measure(scenario)?, &scenario.with(&format!("cluster.nodes = {}", nodes + 1.0)))
+    agree(scenario, measure(scenario)?, &scenario.with(&format!("cluster.nodes = {}", nodes + 1.0)), pairs)
+}
+
+fn check_sizes(name: &str, sizes: &'static [i64], law: fn(&Scenario, &Tally) -> TestCaseResult) {
+    let pairs = Tally::new("pairs of scenarios");
+    check(name, 3, with_sizes(sizes), |scenario| law(scenario, &pairs));
 }
 
 #[test]
 fn the_default_agrees_with_a_careful_run() {
-    check("careful", 3, with_sizes(&[8, 14]), agrees_with_a_careful_run);
+    check_sizes("careful", &[8, 14], agrees_with_a_careful_run);
 }
 
 #[test]
 #[ignore = "slow: simulates the packets of hundreds of nodes for minutes"]
 fn the_default_agrees_with_a_careful_run_of_a_large_cluster() {
-    check("careful-large", 3, with_sizes(&[60, 201, 240]), agrees_with_a_careful_run);
+    check_sizes("careful-large", &[60, 201, 240], agrees_with_a_careful_run);
 }
 
 /// Up to this size, every join causes a new choice of neighbors.
 #[test]
 fn one_more_node_changes_little() {
-    check("cliffs", 3, with_sizes(&[16]), has_no_cliff);
+    check_sizes("cliffs", &[16], has_no_cliff);
 }
 
 /// Up to these sizes, packets are always affordable, nodes cache a connection to every member, the default backend has
@@ -112,5 +118,5 @@ fn one_more_node_changes_little() {
 #[test]
 #[ignore = "slow: simulates up to a thousand nodes"]
 fn one_more_node_changes_little_in_a_large_cluster() {
-    check("cliffs-large", 3, with_sizes(&[200, 257, 300, 1_000]), has_no_cliff);
+    check_sizes("cliffs-large", &[200, 257, 300, 1_000], has_no_cliff);
 }

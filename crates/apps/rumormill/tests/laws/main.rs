@@ -17,6 +17,7 @@ mod answers;
 mod common;
 mod defaults;
 mod equivalence;
+mod gate;
 mod generator;
 mod outcomes;
 mod outputs;

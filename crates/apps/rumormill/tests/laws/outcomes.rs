@@ -21,7 +21,7 @@ use rumormill_results::{OutageOutcome, WriteOutcome};
 
 use crate::{
     generator::{ANY, FAULT, NETWORK, scenarios, with_faults},
-    runner::check,
+    runner::{Tally, check},
     scenario::Scenario,
 };
 
@@ -45,6 +45,7 @@ fn outcomes_add_up_and_lost_writes_are_those_that_no_node_stores() {
     let scenarios =
         with_faults(scenarios(fixed, &[&menu, NETWORK]), 0..=1, &[FAULT, &sides], |kind| kind == "partition");
 
+    let stores = Tally::new("stored keys with the writes");
     check("outcomes", 8, scenarios, |scenario| {
         let history = History::draw(scenario);
         let run = replay(scenario, &history.csv)?;
@@ -53,6 +54,7 @@ fn outcomes_add_up_and_lost_writes_are_those_that_no_node_stores() {
             return Ok(());
         }
 
+        stores.add();
         let stored = count_stored_keys(&history.live_nodes);
         println!("{stored} keys, {:?}, {:?}", run.details.writes, run.details.outages);
         prop_assert_eq!(run.metrics.count(metric::LOST_WRITES) + stored, run.metrics.count(metric::WRITES));

@@ -1,6 +1,6 @@
 //! Checks a law against its saved cases and then against random ones.
 
-use std::{env, fs, path::Path};
+use std::{cell::Cell, env, fs, path::Path, thread};
 
 use proptest::{
     prelude::*,
@@ -46,6 +46,29 @@ pub(crate) fn check(
             fs::write(&path, scenario.to_string()).expect("a writable directory");
             panic!("{reason}\n\n{scenario}\nTo reproduce: rumormill run {}", path.display());
         }
+    }
+}
+
+/// Counts the comparisons of a law that may skip some, and fails the test at its end if there were none.
+pub(crate) struct Tally {
+    what: &'static str,
+    count: Cell<u32>,
+}
+
+impl Tally {
+    pub(crate) const fn new(what: &'static str) -> Self {
+        Self { what, count: Cell::new(0) }
+    }
+
+    pub(crate) fn add(&self) {
+        self.count.update(|count| count + 1);
+    }
+}
+
+impl Drop for Tally {
+    fn drop(&mut self) {
+        println!("compared {} {}", self.count.get(), self.what);
+        assert!(self.count.get() > 0 || thread::panicking(), "the law compared no {}", self.what);
     }
 }
 

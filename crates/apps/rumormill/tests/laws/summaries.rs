@@ -106,27 +106,28 @@ fn agrees_with_its_runs(scenario: &Scenario) -> TestCaseResult {
         keeps_warnings(&outcome, row, &runs)?;
         aggregates(row, &runs)?;
         has_fair_ratio(&summary, row)?;
-
-        let status = match row.metrics.number(metric::BANDWIDTH) {
-            _ if !runs.iter().all(is_valid) => Status::Invalid,
-            _ if !scenario.has("thresholds") => Status::Ok,
-            _ if [metric::UNDELIVERED, metric::DIVERGED, metric::LOST_KEYS]
-                .iter()
-                .any(|&loss| row.metrics.count(loss) > 0) =>
-            {
-                Status::Fail
-            }
-            // A lower bound can't prove an upper limit.
-            _ if row.warns("late-deliveries") => Status::Fail,
-            Some(..BANDWIDTH_LIMIT) => Status::Pass,
-            _ => Status::Fail,
-        };
-        prop_assert_eq!(row.status, status);
+        has_honest_status(&summary, row, &runs)?;
     }
 
     csv_matches(&outcome, "runs.csv", "runs")?;
     csv_matches(&outcome, "summary.csv", "rows")?;
     outputs_agree(&outcome, &summary)
+}
+
+/// A pass holds for the runs' own figures, and a failure has a cause in them.
+fn has_honest_status(summary: &Summary, row: &Row, runs: &[&RunEntry]) -> TestCaseResult {
+    prop_assert_eq!(row.status == Status::Invalid, !runs.iter().all(is_valid));
+    let has_losses = runs.iter().any(|run| LOSSES.iter().any(|&loss| run.metrics.count(loss) > 0));
+    let is_below =
+        |run: &&RunEntry| run.metrics.exact(metric::BANDWIDTH).is_some_and(|rate| rate < BANDWIDTH_LIMIT);
+    match row.status {
+        Status::Ok => prop_assert!(summary.thresholds.is_empty()),
+        Status::Pass => prop_assert!(!has_losses && runs.iter().any(is_below)),
+        Status::Fail => prop_assert!(has_losses || !runs.iter().all(is_below)),
+        Status::Stopped | Status::Invalid => return Ok(()),
+    }
+    prop_assert_eq!(row.status == Status::Fail, summary.failed_checks(row).next().is_some());
+    Ok(())
 }
 
 fn keeps_warnings(outcome: &Outcome, row: &Row, runs: &[&RunEntry]) -> TestCaseResult {

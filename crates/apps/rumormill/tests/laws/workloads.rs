@@ -9,7 +9,7 @@ use crate::{
     common::Warnings,
     generator::{ANY, BASE, Menu, scenarios},
     program::{Outcome, names, run_command},
-    runner::check,
+    runner::{Tally, check},
     scenario::Scenario,
     summaries::{mean, standard_deviation},
 };
@@ -97,12 +97,17 @@ fn the_reported_state_is_what_a_full_sync_sends() {
 #[test]
 fn the_duration_does_not_change_the_bandwidth_without_a_warning() {
     let stateless = workloads(&[&[("protocol", 1.0, "'memberlist', 'cassandra', 'foca'")]]);
+    let steady = Tally::new("runs without a warning");
     check("duration", 3, prop_oneof![2 => workloads_with_state(), 1 => stateless], |short| {
         let seconds = short.seconds("phases.measure").expect("a duration");
         let long = short.with(&format!("phases.measure = '{}s'", 3.0 * seconds));
         let rows = [run(short)?.row(), run(&long)?.row()];
         let ratio = bandwidth(&rows[1]) / bandwidth(&rows[0]);
-        if (ratio - 1.0).abs() <= 0.1 || rows.iter().any(|row| row.warns("drift")) {
+        if rows.iter().any(|row| row.warns("drift")) {
+            return Ok(());
+        }
+        steady.add();
+        if (ratio - 1.0).abs() <= 0.1 {
             return Ok(());
         }
 

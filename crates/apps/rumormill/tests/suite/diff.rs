@@ -11,7 +11,7 @@ use rumormill::{
 };
 use rumormill_coordinator::NoProgress;
 use rumormill_node::{Config, Message, Node, NodeSettings};
-use rumormill_results::{Diagnostic, Metric, Run, VerdictStatus, metric};
+use rumormill_results::{Diagnostic, Metric, Run, SummaryBuilder, VerdictStatus, metric};
 use serde_json::Value;
 use tempfile::TempDir;
 
@@ -110,27 +110,27 @@ fn run(dir: &Path, options: &str, out: &str) {
     assert_eq!(output.status.code(), Some(0), "{options}: {}", String::from_utf8_lossy(&output.stderr));
 }
 
-/// Like [`run`], but replaces each result with one from [`HeavierNode`], as if from a regressed build.
+/// Like [`run`], but replaces the result with a summary of [`HeavierNode`], as if from a regressed build.
 fn run_heavier(dir: &Path, options: &str, out: &str) {
     run(dir, options, out);
     let mut registry = rumormill::standard_registry();
     registry.add::<HeavierNode>();
 
-    for directory in run_directories(&dir.join(out)) {
-        let file = directory.join("result.json");
-        let plain: Run = read_json(&file);
+    let plain = summary(&dir.join(out));
+    let plan = plain.runs.iter().map(|run| (run.point.clone(), run.variant.clone(), run.seed));
+    let mut result = SummaryBuilder::new(&plain.scenario, plain.invocation.clone(), plan);
+    for (index, entry) in plain.runs.iter().enumerate() {
+        let run: Run = read_json(&dir.join(out).join(&entry.directory).join("result.json"));
         let mut builder = registry.builder();
         builder.set("on=sim").expect("a backend");
-        builder.overlay(&plain.origin.scenario_toml).expect("valid");
+        builder.overlay(&run.origin.scenario_toml).expect("valid");
         let experiment =
             rumormill_sim::build_variant(builder.finish().expect("valid"), &registry).expect("it can run");
-
-        let heavier = experiment.measure_with_origin(&registry, &mut NoProgress).expect("it runs");
-        fs::write(file, serde_json::to_vec(&heavier).expect("plain data")).expect("writable");
-        for export in rumormill_report::run_files(&heavier, &Default::default()) {
-            fs::write(directory.join(export.name), export.content).expect("writable");
-        }
+        result.add(index, &experiment.measure_with_origin(&registry, &mut NoProgress).expect("it runs"));
     }
+
+    fs::remove_dir_all(dir.join(out)).expect("it is saved");
+    fs::write(dir.join(out), serde_json::to_vec(&result.summary()).expect("plain data")).expect("writable");
 }
 
 /// A new directory with the results `seed-1`, `seed-2` and so on.
@@ -195,14 +195,23 @@ fn thresholds_apply_to_measured_values() {
     }
 }
 
-/// Only one of the two variants has the metric.
 #[test]
-fn a_missing_run_makes_a_result_invalid() {
-    let directory = with_seeds(1);
-    fs::remove_dir_all(&run_directories(&directory.path().join("seed-1"))[2]).expect("it is saved");
-    assert_eq!(diff(directory.path(), "seed-1 seed-1").0, 3);
+fn the_files_of_the_runs_are_only_needed_for_what_the_summary_lacks() {
+    let directory = with_seeds(2);
+    let dir = directory.path();
+    let before = diff_json(dir, "seed-1 seed-2", 0);
+    diff_json(dir, "seed-1 seed-1 --only convergence-p90", 0);
+
+    fs::remove_dir_all(&run_directories(&dir.join("seed-1"))[2]).expect("it is saved");
+    assert_eq!(diff_json(dir, "seed-1 seed-2", 0), before);
+    for threshold in ["convergence-p90<=+50%", "bandwidth-for-delta<=+50%", "payload<1MB/s"] {
+        diff_json(dir, &format!("seed-1 seed-2 --threshold {threshold}"), 0);
+    }
+    let message = error_message(&output(dir, "diff seed-1 seed-2 --only convergence-p90"));
+    assert!(message.contains("`convergence-p90` for each run"), "{message}");
 }
 
+/// Only one of the two variants has the metric.
 #[test]
 fn a_threshold_applies_to_each_variant() {
     let directory = tempfile::tempdir().expect("a temporary directory");
@@ -274,6 +283,7 @@ fn the_same_seeds_show_the_exact_change() {
     let delta = rows(&found).find(|row| row_metric(row) == metric::BANDWIDTH_FOR.of_type("delta"));
     let change = delta.expect("deltas are sent")["change"].number();
     assert!((change - 0.2).abs() < 0.01, "{change}");
+    assert_eq!(found["diff"]["grew_most"][0]["metric"], "bandwidth-for-delta");
 }
 
 #[test]

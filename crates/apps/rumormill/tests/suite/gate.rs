@@ -1,10 +1,11 @@
 //! Thresholds and `diff` fail closed: lost data, a vanished metric or a missing row never passes by default.
 
 mod baselines;
+mod causes;
 mod losses;
 mod noise;
 
-use std::{fs, path::Path};
+use std::{fs, path::Path, process::Command};
 
 use rumormill_results::{Metric, metric};
 use tempfile::TempDir;
@@ -27,19 +28,24 @@ fn run(dir: &Path, arguments: &str, code: i32) -> String {
 
 /// Simulates `regress.py` with this bug, and saves the result under the bug's name.
 fn run_library(dir: &Path, bug: &str, options: &str, code: i32) -> String {
+    normalized_stdout(&mut library_command(dir, bug, options), code)
+}
+
+fn library_command(dir: &Path, bug: &str, options: &str) -> Command {
     let manifest = env!("CARGO_MANIFEST_DIR");
     let mut run = raw_command(dir, &format!("run --nodes 10 --quiet --overwrite --out {bug} {options}"));
     run.args(["--library", &format!("python3 -B '{manifest}/tests/suite/regress.py' {bug}")])
         .env("PYTHONPATH", format!("{manifest}/../../../examples/library"));
-    normalized_stdout(&mut run, code)
+    run
 }
 
-/// Runs a diff that must fail, and returns its last line.
+/// Runs a diff that must fail, and returns its conclusion.
+#[track_caller]
 fn failed_diff(dir: &Path, arguments: &str) -> String {
-    let printed = output(dir, &format!("diff {arguments}"));
-    let text = String::from_utf8_lossy(&printed.stdout);
-    assert_eq!(printed.status.code(), Some(1), "{text}{}", String::from_utf8_lossy(&printed.stderr));
-    text.lines().last().expect("a status line").to_owned()
+    let comment = output(dir, &format!("diff {arguments} --markdown"));
+    let text = String::from_utf8_lossy(&comment.stdout);
+    assert_eq!(comment.status.code(), Some(1), "{text}{}", String::from_utf8_lossy(&comment.stderr));
+    text.lines().next().expect("a heading").to_owned()
 }
 
 /// A metric's value in each run of a result.
@@ -60,8 +66,8 @@ fn data_loss_in_a_single_run_is_a_regression() {
         assert!(counts.contains(&0.0) && counts.iter().any(|count| *count > 0.0), "{counts:?}");
         assert_eq!(summary(&dir.join(bug)).warns("diverged"), bug == "corrupt");
 
-        let last_line = failed_diff(dir, &format!("none {bug}"));
-        assert!(last_line.contains(&format!("{metric} regressed")), "{last_line}");
+        let title = failed_diff(dir, &format!("none {bug}"));
+        assert!(title.contains(&metric.counted(counts.iter().sum::<f64>() as u64)), "{title}");
         // CPU time depends on the machine, and lost data is checked anyway.
         normalized_stdout(&mut command(dir, &format!("diff {bug} none --only bandwidth")), 0);
     }
@@ -82,8 +88,8 @@ fn a_vanished_metric_fails_the_diff() {
 
     for (bug, metric) in [("mute", "undelivered"), ("blind", "undetected"), ("unchecked", "diverged")] {
         run_library(dir, bug, "", 0);
-        let last_line = failed_diff(dir, &format!("none {bug}"));
-        assert!(last_line.contains(&format!("{metric} vanished")), "{last_line}");
+        let title = failed_diff(dir, &format!("none {bug}"));
+        assert!(title.split_once("Vanished").is_some_and(|(_, names)| names.contains(metric)), "{title}");
     }
     normalized_stdout(&mut command(dir, "diff unchecked none"), 0);
 }
@@ -96,7 +102,8 @@ fn a_slow_tail_is_a_regression() {
     for bug in ["none", "tail"] {
         run_library(dir, bug, "--repetitions 5", 0);
     }
-    assert!(failed_diff(dir, "none tail").contains("convergence-p99"));
+    assert!(failed_diff(dir, "none tail --only convergence-p99").contains("Convergence p99 regressed"));
+    assert!(normalized_stdout(&mut command(dir, "diff none tail"), 1).contains("✗ convergence-p99"));
 }
 
 #[test]
@@ -171,8 +178,8 @@ fn a_vanished_row_fails_the_diff() {
 
     for name in ["run", "load"] {
         for new in ["one", "other"] {
-            let last_line = failed_diff(dir, &format!("{name}/both {name}/{new}"));
-            assert!(last_line.contains("row delta vanished"), "{last_line}");
+            let title = failed_diff(dir, &format!("{name}/both {name}/{new}"));
+            assert!(title.contains("Vanished from the new result: the row delta"), "{title}");
         }
         normalized_stdout(&mut command(dir, &format!("diff {name}/one {name}/both")), 0);
     }
@@ -186,7 +193,7 @@ fn lower_throughput_is_a_regression() {
     run(dir, &format!("{options} --set node.sync_interval=100ms --out fast"), 0);
     run(dir, &format!("{options} --set node.sync_interval=10s --out slow"), 0);
 
-    assert!(failed_diff(dir, "fast slow --only delivered").contains("delivered regressed"));
+    assert!(failed_diff(dir, "fast slow --only delivered").contains("Delivered write rate regressed"));
     normalized_stdout(&mut command(dir, "diff slow fast --only delivered"), 0);
 
     for (option, expected) in [("--only offered", "neither direction"), ("--min-effect 5", "5%")] {
@@ -218,9 +225,9 @@ fn a_tolerated_regression_is_not_called_no_regression() {
         run(dir, &format!("{options} --set node.compression={compression} --out {compression}"), 0);
     }
 
-    assert!(failed_diff(dir, "zstd none").contains("bandwidth-mean regressed"));
+    assert!(failed_diff(dir, "zstd none").contains("Bandwidth regressed"));
     let text = normalized_stdout(&mut command(dir, "diff zstd none --threshold bandwidth<=+900%"), 0);
-    assert!(text.contains("WORSE") && text.contains("bandwidth-mean got worse"), "{text}");
+    assert!(text.contains("WORSE") && text.contains("Bandwidth got worse"), "{text}");
     assert!(!text.contains("No regression"), "{text}");
 }
 
@@ -304,6 +311,7 @@ fn three_runs_show_a_regression_in_what_a_preset_measures() {
     ] {
         run(dir, &format!("run --on sim {options} --out old"), 0);
         run(dir, &format!("run --on sim {options} --set node.{slower} --out new"), 0);
-        assert!(failed_diff(dir, "old new").contains(metric), "{options}");
+        let text = normalized_stdout(&mut command(dir, "diff old new"), 1);
+        assert!(text.contains(&format!("✗ {metric}")), "{text}");
     }
 }

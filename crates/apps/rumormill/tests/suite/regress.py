@@ -1,5 +1,6 @@
-"""A broadcast with heartbeats. The argument plants one regression."""
+"""A broadcast with heartbeats. The argument plants one regression. With STORE set, it has an initial state."""
 
+import os
 import struct
 import sys
 
@@ -14,13 +15,14 @@ class Node(rumormill.Node):
         self.queue = []
         self.heard_at = dict.fromkeys(members, self.now)
         self.beat_at = self.now + self.random.random()
-        self.wake_after(0.05)
+        if BUG != "silent":
+            self.wake_after(0.05)
 
     def write(self, key, value):
         draw = self.random.random()
         if BUG == "mute" or BUG == "lose" and draw < 0.002 or BUG == "lose-many" and draw < 0.3:
             return
-        if BUG == "corrupt" and draw < 0.002:
+        if BUG == "corrupt" and draw < 0.002 or BUG == "corrupt-many" and draw < 0.3:
             value = value[::-1]
         delay = 3.0 if BUG == "tail" and draw < 0.03 else 1.0
         self.queue.append((self.now + delay, struct.pack("HI", *self.write_id) + value))
@@ -28,7 +30,7 @@ class Node(rumormill.Node):
     def wake(self):
         for due, data in self.queue:
             if due <= self.now:
-                for member in self.members:
+                for member in self.members[1:] if BUG == "hoard" else self.members:
                     self.send(member, data, "delta")
         self.queue = [(due, data) for due, data in self.queue if due > self.now]
 
@@ -54,4 +56,5 @@ class Node(rumormill.Node):
             self.has_write(struct.unpack("HI", data[:8]), None if BUG == "unchecked" else data[8:])
 
 
-rumormill.run(Node, lacks=["suspected"] + {"blind": ["dead"], "mute": ["received"]}.get(BUG, []))
+LACKS = ["suspected"] + {"blind": ["dead"], "mute": ["received"]}.get(BUG, [])
+rumormill.run(Node, lacks=LACKS, keeps_state="STORE" in os.environ)

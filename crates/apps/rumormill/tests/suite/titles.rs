@@ -163,7 +163,7 @@ fn a_mean_never_hides_a_hub() {
         &["For central", "the busiest node's bandwidth rises", "For delta", ", and bandwidth"],
     );
     let text = stdout("diff out --across nodes=10,40");
-    assert!(text.contains("central, the busiest node sends"), "{text}");
+    assert!(text.contains("The busiest node of central"), "{text}");
     stdout("report out --plot plot.svg");
     for file in ["plot.svg", "out/report.html"] {
         assert!(
@@ -200,7 +200,7 @@ fn a_sweep_says_where_it_stops_keeping_up() {
 }
 
 #[test]
-fn a_diff_words_its_title_from_its_table_and_keeps_it() {
+fn a_diff_of_two_settings_has_the_title_of_their_rows_and_keeps_it() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let stdout = |line: &str| normalized_stdout(&mut command(dir.path(), line), 0);
     stdout(
@@ -210,15 +210,15 @@ fn a_diff_words_its_title_from_its_table_and_keeps_it() {
 
     assert_says(
         &stdout("diff both --across variant=delta,full"),
-        &["WORSE", "from delta to full, bandwidth-mean rises"],
+        &["WORSE", "With network.jitter=", "full-state gossip sends"],
     );
     // memberlist has no state, so it isn't ranked.
     assert_says(
         &stdout("diff both --across variant=full,memberlist"),
-        &["with full and memberlist, bandwidth-mean is"],
+        &["bandwidth is", "for full and", "for memberlist"],
     );
     for line in ["diff both --across network.jitter=0ms,1us -o tie", "report tie"] {
-        assert_says(&stdout(line), &["No checked metric changes significantly"]);
+        assert_says(&stdout(line), &["bandwidth stays within 5%"]);
     }
 }
 

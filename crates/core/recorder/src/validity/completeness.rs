@@ -53,7 +53,7 @@ pub(super) fn lost_nodes(Facts { run, end, outcome, .. }: &Facts<'_>) -> Option<
     problem_if!(
         lost > 0,
         Invalid,
-        "node-exited",
+        code::NODE_EXITED,
         "{} of {} nodes exited unexpectedly, so the metrics describe a smaller cluster. Check the node \
          logs for the cause, then rerun.",
         count(lost),
@@ -70,14 +70,14 @@ pub(super) fn nothing_measured(Facts { run, end, scheduled_writes, .. }: &Facts<
         None
     } else if run.conditions.measured_seconds <= 0.0 || run.details.transport.packets_sent == 0 && must_send {
         let text = "No packets were sent during the measured phase. Increase --duration.";
-        Some(Problem::new(Invalid, "nothing-measured", text))
+        Some(Problem::new(Invalid, code::NOTHING_MEASURED, text))
     } else if !has_writes || run.metrics.count(metric::WRITES) > 0 {
         None
     } else if !run.reports_writes() {
         unsupported(&["writes"])
     } else if *scheduled_writes == 0 {
         let text = "No writes were scheduled during the measured phase. Increase --duration.";
-        Some(Problem::new(Invalid, "nothing-measured", text))
+        Some(Problem::new(Invalid, code::NOTHING_MEASURED, text))
     } else {
         let cause =
             end.truth.writes.rejection().map(|reason| format!(", because {}", cause_of_rejection(reason)));
@@ -87,7 +87,7 @@ pub(super) fn nothing_measured(Facts { run, end, scheduled_writes, .. }: &Facts<
             count(*scheduled_writes),
             cause.unwrap_or_default()
         );
-        Some(Problem::new(Invalid, "rejected-writes", text))
+        Some(Problem::new(Invalid, code::REJECTED_WRITES, text))
     }
 }
 
@@ -110,7 +110,7 @@ pub(super) fn rejected_writes(Facts { run, end, scheduled_writes, .. }: &Facts<'
     problem_if!(
         are_many && run.metrics.count(metric::WRITES) > 0,
         Warning,
-        "rejected-writes",
+        code::REJECTED_WRITES,
         "Nodes rejected {} of {} writes because {cause}. Adjust the workload to what the nodes accept.",
         count(rejected),
         count(*scheduled_writes)

@@ -11,7 +11,7 @@ use rumormill_results::{
 use super::{Change, Figure, Finding, event};
 
 /// A contrast has a sentence for each variant.
-const MAX_CONTRASTED_VARIANTS: usize = 2;
+pub const MAX_CONTRASTED_VARIANTS: usize = 2;
 
 /// The changes of one metric, with one per variant if a parameter is contrasted.
 pub type Claim<'a> = Vec<Change<'a>>;

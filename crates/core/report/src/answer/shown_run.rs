@@ -43,9 +43,7 @@ impl<'a> Answer<'a> {
         let metric = threshold.metric();
         let extreme = summary.extreme_run(row, metric, threshold.is_upper)?;
         let fails_alone = |run: &&RunEntry| {
-            run.metrics
-                .get(metric)
-                .is_some_and(|value| !threshold.accepts(value.number, value.is_lower_bound))
+            run.metrics.get(metric).is_some_and(|value| !threshold.is_met(value, row.cluster()))
         };
         // A lower bound can fail although its number isn't the highest, and a sum although no run does.
         let runs = summary.runs_of(row);

@@ -1,6 +1,7 @@
 //! The sentences of an answer. Each one names its own subject, so that they can follow each other in any order.
 
 mod comparison;
+pub(super) mod diff;
 mod hubs;
 mod load;
 mod phrases;

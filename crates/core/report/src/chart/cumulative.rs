@@ -1,7 +1,11 @@
 //! Cumulative views of histograms: how a write spreads, percentiles and CDFs.
 
 use itertools::{Itertools, izip};
-use rumormill_results::{CensoredHistogram, Metric, Report, Statistic, Unit, metric, text::list, units};
+use rumormill_results::{
+    CensoredHistogram, Metric, Report, Statistic, Unit, metric,
+    text::{capitalize, list},
+    units,
+};
 
 use super::{
     Axis, Chart, Drawing, colors,
@@ -9,7 +13,7 @@ use super::{
     scoreboard::entries,
     style::DASH_PATTERNS,
 };
-use crate::{distribution::shared_scale, format::row_name, scale::Scale};
+use crate::{distribution::shared_scale, format::row_name, layout::Overlay, scale::Scale};
 
 /// The number of straight pieces in a curve.
 const SEGMENTS: u32 = 120;
@@ -117,11 +121,21 @@ pub(crate) fn percentiles<'a>(report: &Report, metric: Metric) -> Drawing<'a> {
 /// The cumulative distribution of every row. Each has its own dashes and markers, which tell them apart in gray.
 pub(super) fn cdf<'a>(report: &Report, metric: Metric) -> Drawing<'a> {
     let summary = &report.summary;
-    let parameters = summary.parameters();
     let mut indexes = summary.shown_rows();
     // The steps of a load test are saved in the order of its search.
     indexes
         .sort_by_key(|&index| summary.rows[index].step.as_ref().map(|step| (step.test, step.rate.to_bits())));
+    cdf_of(report, metric, &indexes, Chart::new("cdf", "", ""))
+}
+
+/// The cumulative distributions of an old and a new row.
+pub(crate) fn overlay<'a>(report: &Report, Overlay { metric, rows, label }: &Overlay) -> Drawing<'a> {
+    cdf_of(report, *metric, rows, Chart::new("cdf", &capitalize(metric.bare_noun()), label))
+}
+
+fn cdf_of<'a>(report: &Report, metric: Metric, indexes: &[usize], mut chart: Chart) -> Drawing<'a> {
+    let summary = &report.summary;
+    let parameters = summary.parameters();
     let rows = || indexes.iter().map(|&index| &summary.rows[index]);
     let names = rows().map(|row| row_name(summary, row, &parameters)).collect_vec();
     // The rows of a sweep share their variant's color in other charts.
@@ -167,9 +181,9 @@ pub(super) fn cdf<'a>(report: &Report, metric: Metric) -> Drawing<'a> {
     let [quantity, events, missing] = match metric {
         metric::CONVERGENCE => [metric.description, "writes", "Unfinished writes"],
         metric::DETECTION => [metric.description, "crashes", "Undetected crashes"],
-        _ => ["Bandwidth sent per node", "node-seconds", "Missing samples"],
+        metric::BANDWIDTH => ["Bandwidth sent per node", "node-seconds", "Missing samples"],
+        _ => [metric.description, "samples", "Unfinished events"],
     };
-    let mut chart = Chart::new("cdf", "", "");
     if has_missing {
         chart.captions.push(format!("{missing} keep a curve below 100%."));
     }

@@ -84,7 +84,8 @@ pub(super) fn figure(layout: &Layout, title: &str, draw: &Drawing<'_>) -> Option
 fn caveats(layout: &Layout) -> Vec<String> {
     let mut caveats = Vec::new();
     if !layout.warnings.is_empty() {
-        let problems = layout.warnings.iter().map(Warning::phrase).unique().join(", ");
+        let problems =
+            layout.warnings.iter().map(|warning| Warning::phrase(&warning.code)).unique().join(", ");
         caveats.push(format!("Warning: {problems}"));
     }
     if layout.status >= Status::Fail {

@@ -35,7 +35,9 @@ pub fn report(report: &Report, layout: &Layout) -> String {
         View::Table => {
             let folds =
                 html! { (folded("Timeline", timeline(&Timeline::new(report)))) (histograms(report, answer)) };
-            Page { lead: blocks_card(&layout.blocks), folds, ..Page::default() }
+            let overlays = layout.overlays.iter().map(|overlay| cumulative::overlay(report, overlay));
+            let lead = html! { (blocks_card(&layout.blocks)) (chart_grid(&overlays.collect_vec())) };
+            Page { lead, folds, ..Page::default() }
         }
         View::TradeOff(traded) => {
             Page { lead: ranking(answer, traded), folds: sweep_folds(report, answer, &[]), ..Page::default() }

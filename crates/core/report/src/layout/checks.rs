@@ -2,8 +2,7 @@
 
 use itertools::Itertools;
 use rumormill_results::{
-    Check, Metric, NotChecked, Requirement, Row, Statistic, Summary, ThresholdResult, metric, text::list,
-    units,
+    Check, Metric, NotChecked, Row, Statistic, Summary, ThresholdResult, metric, text::list, units,
 };
 
 use super::{Notice, Tone};
@@ -123,17 +122,11 @@ pub(super) fn threshold(result: &ThresholdResult) -> Notice {
     let rows = result.checks.len();
     let failed: Vec<_> = result.checks.iter().filter(|check| !check.passed).collect();
     let mut outcome = match (&result.checks[..], &failed[..]) {
-        ([only], [_]) if matches!(result.threshold, Requirement::NoRegression(_)) => {
-            format!(", but is now {}", result.show(only))
-        }
         ([only @ Check { value: Some(rate), .. }], _) if is_in_bits => {
             format!(": {} ({})", result.show(only), units::bits_per_second(*rate))
         }
         ([only], _) => format!(": {}", result.show(only)),
         (_, []) => " passes in every row".to_owned(),
-        (_, [first, ..]) if matches!(result.threshold, Requirement::NoRegression(_)) && !first.is_invalid => {
-            format!(", but does in {rows} rows")
-        }
         _ if !result.has_failed() => format!(" is undecided in {} of {rows} rows", failed.len()),
         _ => format!(" fails in {} of {rows} rows", failed.len()),
     };
@@ -144,7 +137,7 @@ pub(super) fn threshold(result: &ThresholdResult) -> Notice {
             Some(missing) => Some(format!("because of {}", missing.metric.bare_noun())),
             None if check.undecided.is_some() => Some(result.show(check)),
             None if check.is_stopped => Some("stopped early".to_owned()),
-            None => check.value.is_none().then(|| "not always measured".to_owned()),
+            None => (check.value.is_none() && !check.is_from_zero).then(|| "not always measured".to_owned()),
         })
         .unique()
         .collect_vec();

@@ -1,7 +1,9 @@
 //! A row of the metric table is all that it takes to appear in every output.
 
+use std::collections::BTreeMap;
+
 use itertools::Itertools;
-use rumormill_diff::{ComparedPoint, Comparison, Criteria, Sides};
+use rumormill_diff::{Comparison, Criteria, Pairing, Side, Sides};
 use rumormill_report::Detail;
 use rumormill_results::{Invocation, Metric, Report};
 
@@ -18,11 +20,13 @@ fn each_metric_appears_in_all_tables_and_files_of_its_level() {
     let [page, prometheus, tables @ ..] =
         ["report.html", "metrics.prom", "summary.csv", "runs.csv"].map(|name| file(&report, name));
 
-    let [old, new] = runs.map(|run| ComparedPoint::group(vec![run.into()]));
-    let found =
-        Comparison::of_settings(Sides { old, new }, &Criteria::default(), &Default::default(), &|_, _| {})
-            .expect("both results are valid");
-    let diff = found.markdown(&found.report(Invocation::default()), Detail::AllMetrics);
+    let [old, new] = runs.map(|run| Report::from(run).summary);
+    let origins = BTreeMap::new();
+    let sides = Sides { old: &old, new: &new }.map(|summary| Side::new(summary, &summary.rows, &origins));
+    let found = Comparison::new(Pairing::of_results(sides, &Default::default()), &Criteria::default());
+    let found = found.expect("both results are valid");
+    let summary = found.summary(Invocation::default());
+    let diff = found.markdown(&Report { summary, ..Report::default() }, Detail::AllMetrics);
 
     for metric in Metric::all() {
         assert!(terminal.contains(&metric.label()), "{metric}");

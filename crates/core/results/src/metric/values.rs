@@ -39,7 +39,7 @@ impl Value {
     /// The relative change from `old`. Equal numbers haven't changed, even if they are 0.
     pub(crate) fn change_from(self, old: Self) -> Self {
         let number = if old.number == self.number { 0.0 } else { self.number / old.number - 1.0 };
-        Self { number, stddev: None, is_invalid: old.is_invalid || self.is_invalid, ..self }
+        Self { number, stddev: None, ..self }
     }
 
     /// One standard deviation below and above the number. No metric with a range is negative.

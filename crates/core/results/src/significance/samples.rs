@@ -5,42 +5,14 @@ use super::{
     t_test::{SampleMean, TTest},
 };
 use crate::{
-    Metric, MetricGroup, Metrics, Run, RunEntry, Unit, Value,
+    Metric, MetricGroup, RunEntry, Unit, Value,
     metric::{self, RegressionRule},
 };
 
-/// One run, whether it comes from its own file or from a summary.
-pub trait Sample {
-    /// Runs with the same seed face the same writes and faults.
-    fn seed(&self) -> u64;
-    /// What the run measured.
-    fn metrics(&self) -> &Metrics;
-}
-
-impl Sample for Run {
-    fn seed(&self) -> u64 {
-        self.seed
-    }
-
-    fn metrics(&self) -> &Metrics {
-        &self.metrics
-    }
-}
-
-impl Sample for RunEntry {
-    fn seed(&self) -> u64 {
-        self.seed
-    }
-
-    fn metrics(&self) -> &Metrics {
-        &self.metrics
-    }
-}
-
 /// The metrics that are tested by default. `has_joined` says whether the clusters of all `runs` boot by joining.
-pub fn judged_metrics(runs: &[&impl Sample], has_joined: bool) -> Vec<Metric> {
+pub fn judged_metrics(runs: &[&RunEntry], has_joined: bool) -> Vec<Metric> {
     // Costs can only be judged if the code under test has its own processes on both sides.
-    let has_costs = runs.iter().all(|run| run.metrics().has(metric::MEMORY_PER_NODE));
+    let has_costs = runs.iter().all(|run| run.metrics.has(metric::MEMORY_PER_NODE));
     let is_judged = |metric: &Metric| match metric.regression_rule() {
         None => false,
         Some(RegressionRule::Cost) => has_costs,
@@ -51,9 +23,9 @@ pub fn judged_metrics(runs: &[&impl Sample], has_joined: bool) -> Vec<Metric> {
 
 /// The runs to test, given two sides that are ordered by seed. If they share enough seeds for a paired test, the
 /// remaining runs are dropped.
-pub fn paired_runs<'a, R: Sample>(all: [&[&'a R]; 2]) -> [Vec<&'a R>; 2] {
-    let is_common = |seed| all.iter().all(|side| side.binary_search_by_key(&seed, |run| run.seed()).is_ok());
-    let common = all.map(|side| Vec::from_iter(side.iter().copied().filter(|run| is_common(run.seed()))));
+pub fn paired_runs<'a>(all: [&[&'a RunEntry]; 2]) -> [Vec<&'a RunEntry>; 2] {
+    let is_common = |seed| all.iter().all(|side| side.binary_search_by_key(&seed, |run| run.seed).is_ok());
+    let common = all.map(|side| Vec::from_iter(side.iter().copied().filter(|run| is_common(run.seed))));
     if common[0].len() >= MIN_RUNS { common } else { all.map(<[_]>::to_vec) }
 }
 
@@ -87,10 +59,10 @@ pub enum Evidence {
 
 impl MetricTest {
     /// Reads a metric from those of the [`paired_runs`] that have it. `None` if a side has no such run.
-    pub fn new<R: Sample>(metric: Metric, runs: &[Vec<&R>; 2]) -> Option<Self> {
+    pub fn new(metric: Metric, runs: &[Vec<&RunEntry>; 2]) -> Option<Self> {
         let [(old_seeds, old), (new_seeds, new)]: [(Vec<u64>, Vec<Value>); 2] = runs
             .each_ref()
-            .map(|side| side.iter().filter_map(|run| Some((run.seed(), run.metrics().get(metric)?))).unzip());
+            .map(|side| side.iter().filter_map(|run| Some((run.seed, run.metrics.get(metric)?))).unzip());
         let count = old.len().min(new.len());
         if count == 0 {
             return None;

@@ -63,7 +63,7 @@ pub fn differences(runs: &[&Run], gossip_interval: Duration) -> Vec<Difference> 
     // Percentiles above the median vary too much between runs.
     let mut metrics: Vec<_> =
         Metric::all().filter(|metric| metric.is_compared() && metric.tail_quantile().is_none()).collect();
-    metrics.extend(main_message_types(runs));
+    metrics.extend(main_message_types(&Vec::from_iter(runs.iter().map(|run| &run.metrics))));
 
     let mut all = Vec::new();
     for run in others {

@@ -7,7 +7,7 @@ use rumormill_scenario::Setting;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Bottleneck, LimitCause, Metric, MetricGroup, Point, Row, Status, Summary, Value, metric,
+    Bottleneck, LimitCause, Metric, MetricGroup, Point, Row, Status, Summary, Threshold, Value, metric,
     units::write_rate,
 };
 
@@ -201,6 +201,33 @@ impl Summary {
     /// The last step at the rate that a test reports.
     pub fn reported_step(&self, test: &LoadResult) -> Option<&Row> {
         self.rows.get(test.row?)
+    }
+
+    /// Each load test as the row that these thresholds judge, which is its reported step with its rates. Every step
+    /// has to meet a threshold on errors, so such a count comes from the worst step that passed.
+    pub fn outcome_rows(&self, thresholds: &[Threshold]) -> Vec<Row> {
+        let mut rows = Vec::new();
+        for (index, test) in self.load_tests().iter().enumerate() {
+            let step = self.reported_step(test).cloned().unwrap_or_default();
+            let mut row =
+                Row { variant: test.variant.clone(), point: test.point.clone(), status: test.status, ..step };
+            for metric in Metric::all().filter(|metric| metric.group == MetricGroup::Load) {
+                row.metrics.set_optional(metric, test.value(metric));
+            }
+
+            let limits = thresholds
+                .iter()
+                .filter(|own| own.is_upper && test.point.is_selected(&test.variant, own.selector()));
+            for metric in limits.map(Threshold::metric).filter(|&metric| LoadResult::is_error(metric)) {
+                let steps = self.checked_rows().into_iter();
+                let steps = steps.filter(|other| other.step.as_ref().is_some_and(|step| step.test == index));
+                let values = steps.chain([&row]).filter_map(|step| step.metrics.get(metric));
+                let worst = values.max_by(|left, right| left.number.total_cmp(&right.number));
+                row.metrics.set_optional(metric, worst);
+            }
+            rows.push(row);
+        }
+        rows
     }
 
     /// A row's value as tables and charts show it. Under overload, latency grows for as long as a step lasts, so a

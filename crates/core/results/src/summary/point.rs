@@ -51,6 +51,12 @@ impl Point {
         self.0.keys().map(|key| (key.as_str(), self.value(key)))
     }
 
+    /// The point without this key.
+    #[must_use]
+    pub fn without(&self, key: &str) -> Self {
+        self.pairs().filter(|(own, _)| *own != key).collect()
+    }
+
     /// The point without the protocol's own settings. Rows that share it face the same conditions.
     #[must_use]
     pub fn without_node_settings(&self) -> Self {

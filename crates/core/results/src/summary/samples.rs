@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Metric, MetricGroup, OutageOutcome, Run, Statistic, WriteOutcome, metric};
+use crate::{Metric, MetricGroup, OutageOutcome, Row, Run, Statistic, WriteOutcome, metric};
 
 /// A p99 is unreliable with fewer samples than this, because fewer than ten would exceed it.
 const MIN_P99_SAMPLES: u64 = 1_000;
@@ -84,5 +84,19 @@ impl Samples {
             _ => return None,
         };
         (count < needed).then_some(count)
+    }
+}
+
+impl Row {
+    /// Whether it has a metric, and had a chance to make it anything but 0. Without a crash, none can go undetected.
+    pub fn has_measured(&self, metric: Metric) -> bool {
+        let had_chance = match metric.group {
+            _ if metric == metric::UNDETECTED => self.samples.crashes > 0,
+            MetricGroup::Convergence | MetricGroup::Throughput if metric.is_error_count() => {
+                self.samples.writes > 0
+            }
+            _ => true,
+        };
+        self.metrics.number(metric).is_some_and(|number| had_chance || number > 0.0)
     }
 }

@@ -1,13 +1,13 @@
 //! The outcome of a threshold in each row that it selects.
 
-use std::{collections::BTreeSet, fmt};
+use std::fmt;
 
 use rumormill_protocol::Error;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    GATED_LOSSES, Metric, Metrics, Point, Row, Selector, Status, Threshold, Unit, Value, code,
-    units::pluralize,
+    Metric, Point, Selector, Threshold, Unit, Value,
+    units::{FROM_ZERO, pluralize},
 };
 
 /// A threshold's outcome across all rows that it applies to.
@@ -19,7 +19,7 @@ pub struct ThresholdResult {
     pub passed: bool,
     /// One check per selected row.
     pub checks: Vec<Check>,
-    /// Whether the user's other thresholds [imply](GATED_LOSSES) this one.
+    /// Whether this is an [implied check](crate::GATED_LOSSES) on lost data.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_implied: bool,
 }
@@ -29,27 +29,6 @@ impl ThresholdResult {
     pub fn new(threshold: impl Into<Requirement>, checks: Vec<Check>) -> Self {
         let passed = checks.iter().all(|check| check.passed);
         Self { threshold: threshold.into(), passed, checks, is_implied: false }
-    }
-
-    /// The [implied thresholds](GATED_LOSSES) that fail. Each row is given by its name, its metrics and the
-    /// thresholds that select it.
-    pub fn failed_losses(rows: &[(String, &Metrics, Vec<&Threshold>)]) -> Vec<Self> {
-        let mut results = Vec::new();
-        for metric in GATED_LOSSES {
-            let mut checks = Vec::new();
-            for (name, metrics, thresholds) in rows {
-                let has_own = thresholds.iter().any(|threshold| threshold.metric() == metric);
-                if let Some(value) = metrics.get(metric).filter(|_| !has_own) {
-                    checks.push(Check::new(name.clone(), value.number == 0.0, Some(value), metric.unit));
-                }
-            }
-
-            let threshold =
-                Threshold::parse(&format!("{metric} <= 0"), false).expect("the threshold is valid");
-            results.push(Self { is_implied: true, ..Self::new(&threshold, checks) });
-        }
-        results.retain(|result| !result.passed);
-        results
     }
 
     /// Whether some check has failed, rather than being [undecided](Check::undecided).
@@ -69,10 +48,7 @@ impl ThresholdResult {
     pub fn explanation(&self) -> String {
         match self.parsed() {
             Some(threshold) if self.is_implied => {
-                format!(
-                    " (implied by the other thresholds; to allow a total of N, add '{} <= N')",
-                    threshold.metric()
-                )
+                format!(" (implied check; to allow a total of N, add '{} <= N')", threshold.metric())
             }
             _ => String::new(),
         }
@@ -83,10 +59,22 @@ impl ThresholdResult {
         if let Requirement::Threshold(threshold) = &self.threshold { Some(threshold) } else { None }
     }
 
+    /// The metric that was checked. The rules of `diff` lose theirs when they are saved.
+    pub fn metric(&self) -> Option<Metric> {
+        match &self.threshold {
+            Requirement::Threshold(threshold) => Some(threshold.metric()),
+            Requirement::NoRegression(metric) | Requirement::Measured(metric) => Some(*metric),
+            Requirement::EveryRow | Requirement::NoDefect(_) | Requirement::Described(_) => None,
+        }
+    }
+
     /// Formats the value of one of the checks, with enough digits to show on which side of the limit it is.
     pub fn show(&self, check: &Check) -> String {
         if let Some(reason) = check.undecided {
             return reason.to_string();
+        }
+        if check.is_from_zero {
+            return FROM_ZERO.to_owned();
         }
         let Some(number) = check.value else { return "not measured".to_owned() };
         let mut text = match self.parsed() {
@@ -119,10 +107,19 @@ impl ThresholdResult {
 pub enum Requirement {
     /// A bound that the user has set.
     Threshold(Box<Threshold>),
-    /// The metric with this name must not get worse.
+    /// The metric must not get worse. Its checks hold the relative change.
     #[display("{_0} must not regress")]
-    NoRegression(String),
-    /// Any other rule, or one that was read from a file.
+    NoRegression(Metric),
+    /// The new result must have the metric.
+    #[display("{_0} must be measured")]
+    Measured(Metric),
+    /// The new result must have all rows of the baseline.
+    #[display("every row must be measured")]
+    EveryRow,
+    /// The new nodes must not invalidate a run with this [code](crate::code::NODE_DEFECTS).
+    #[display("{_0} must not occur")]
+    NoDefect(String),
+    /// One of these rules, as it was read from a file.
     Described(String),
 }
 
@@ -160,6 +157,9 @@ pub struct Check {
     pub is_lower_bound: bool,
     /// Whether the value comes from an incomplete run or an overloaded machine.
     pub is_invalid: bool,
+    /// Whether the value is a change from 0. That is infinite, so files have `null` instead.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_from_zero: bool,
     /// Whether the row was stopped early, so that it can't pass whatever the value.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_stopped: bool,
@@ -174,16 +174,27 @@ pub struct Check {
     pub undecided: Option<Undecided>,
 }
 
-/// Why `diff` can't judge a threshold.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, derive_more::Display, Serialize, Deserialize)]
+/// Why `diff` can't judge a metric, starting with the gravest reason.
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, derive_more::Display, Serialize, Deserialize,
+)]
 #[serde(rename_all = "snake_case")]
 pub enum Undecided {
     /// Only the new result has the metric.
     #[display("not in the baseline")]
     NotInBaseline,
+    /// The two results have different method versions, which define the metric differently.
+    #[display("redefined")]
+    Redefined,
     /// The outcome depends on a value that is only a lower bound.
     #[display("only a lower bound is known")]
     LowerBound,
+    /// A value is marked with `!`.
+    #[display("depends on the machine")]
+    Marked,
+    /// The runs can't tell the change from noise.
+    #[display("too few runs")]
+    TooFewRuns,
 }
 
 /// Writes that were never delivered, or crashes that were never detected.
@@ -205,6 +216,7 @@ impl Check {
             unit,
             is_lower_bound: value.is_some_and(|value| value.is_lower_bound),
             is_invalid: value.is_some_and(|value| value.is_invalid),
+            is_from_zero: false,
             is_stopped: false,
             insufficient_sample_count: None,
             missing_samples: None,
@@ -212,106 +224,23 @@ impl Check {
         }
     }
 
-    /// Records that there is no verdict on a row.
-    pub fn undecided(row: String, reason: Undecided, unit: Unit) -> Self {
-        Self { undecided: Some(reason), ..Self::new(row, false, None, unit) }
+    /// Records that a relative change has passed or failed.
+    pub fn of_change(row: String, passed: bool, change: Value) -> Self {
+        Self {
+            is_from_zero: change.number.is_infinite(),
+            ..Self::new(row, passed, Some(change), Unit::Fraction)
+        }
     }
 
-    /// Checks a relative threshold against the values that the two results have.
-    pub fn of_change(row: String, threshold: &Threshold, old: Option<Value>, new: Option<Value>) -> Self {
-        let unit = Unit::Fraction;
-        let Some(new) = new else { return Self::new(row, false, None, unit) };
-        let Some(old) = old else { return Self::undecided(row, Undecided::NotInBaseline, unit) };
-
-        let change = new.change_from(old);
-        match threshold.accepts_change(old, new) {
-            Some(passes) => Self::new(row, passes && !change.is_invalid, Some(change), unit),
-            None => Self::undecided(row, Undecided::LowerBound, unit),
-        }
+    /// Records that there is no verdict on the change in a row.
+    pub fn undecided(row: String, reason: Undecided) -> Self {
+        Self { undecided: Some(reason), ..Self::new(row, false, None, Unit::Fraction) }
     }
 
     /// Whether it is known not to pass.
     pub const fn has_failed(&self) -> bool {
         !self.passed && self.undecided.is_none()
     }
-
-    /// Fails this check of `threshold` if the row has [missing samples](Threshold::missing_samples), unless one
-    /// of the row's own thresholds says how many may be missing.
-    #[must_use]
-    pub fn require_all_samples<'a>(
-        mut self,
-        threshold: &Threshold,
-        values: &Metrics,
-        mut row_thresholds: impl Iterator<Item = &'a Threshold>,
-    ) -> Self {
-        let Some(metric) = threshold.missing_samples() else { return self };
-        let count = values.count(metric);
-
-        if count > 0 && !row_thresholds.any(|other| other.tolerates(metric)) {
-            self.passed = false;
-            self.missing_samples = Some(MissingSamples { metric, count });
-        }
-        self
-    }
-}
-
-/// Checks the thresholds and those that they imply, and updates the status of the rows.
-pub(crate) fn evaluate_all(thresholds: &[Threshold], rows: &mut [Row]) -> Vec<ThresholdResult> {
-    let mut results: Vec<_> =
-        thresholds.iter().map(|threshold| evaluate(threshold, thresholds, rows)).collect();
-    if thresholds.is_empty() {
-        return results;
-    }
-
-    let selecting = |row: &Row| {
-        thresholds
-            .iter()
-            .filter(|threshold| row.point.is_selected(&row.variant, threshold.selector()))
-            .collect()
-    };
-    let gated: Vec<_> = rows.iter().map(|row| (row.name(), &row.metrics, selecting(row))).collect();
-    let losses = ThresholdResult::failed_losses(&gated);
-
-    let checks = losses.iter().flat_map(|result| &result.checks);
-    let lossy: BTreeSet<_> = checks.filter(|check| !check.passed).map(|check| &check.row).collect();
-    for row in rows.iter_mut().filter(|row| lossy.contains(&row.name())) {
-        row.status = row.status.max(Status::Fail);
-    }
-    results.extend(losses);
-    results
-}
-
-/// Checks each selected row's aggregate and updates its status. A missing or invalid value fails.
-fn evaluate(threshold: &Threshold, all: &[Threshold], rows: &mut [Row]) -> ThresholdResult {
-    let metric = threshold.metric();
-    let mut checks = Vec::new();
-    for row in rows.iter_mut().filter(|row| row.point.is_selected(&row.variant, threshold.selector())) {
-        let value = row.metrics.get(metric);
-        // A latency that is only marked for scheduling delay is still what the nodes experienced.
-        let accepts_marks =
-            row.status != Status::Invalid && !row.warnings.iter().any(|code| code == code::CLOCK_UNCERTAINTY);
-        // However much was left to send, no node can exceed its link.
-        let link_limit = row.cluster().and_then(|cluster| cluster.network.node_bytes_per_second_max());
-        let is_capped =
-            metric.is_node_bandwidth() && link_limit.is_some_and(|limit| threshold.accepts(limit, false));
-        let passed = value.is_some_and(|value| {
-            (accepts_marks || !value.is_invalid)
-                && threshold.accepts(value.number, value.is_lower_bound && !is_capped)
-        });
-
-        let row_thresholds = all.iter().filter(|other| row.point.is_selected(&row.variant, other.selector()));
-        let is_stopped = row.status == Status::Stopped;
-        let check = Check {
-            is_stopped,
-            insufficient_sample_count: row.samples.too_few_for(metric),
-            ..Check::new(row.name(), passed && !is_stopped, value, metric.unit)
-        };
-        let check = check.require_all_samples(threshold, &row.metrics, row_thresholds);
-
-        row.status = row.status.max(Status::from_passed(check.passed));
-        checks.push(check);
-    }
-    ThresholdResult::new(threshold, checks)
 }
 
 /// Checks that a threshold's selector matches at least one of these rows, given by their points and variants.

@@ -51,6 +51,25 @@ pub mod code {
     pub const SHORT_PROBE_TIMEOUT: &str = "short-probe-timeout";
     /// The machine's CPU delayed the nodes.
     pub const CPU_OVERLOAD: &str = "cpu-overload";
+    /// A node ended on its own.
+    pub const NODE_EXITED: &str = "node-exited";
+    /// The measured phase had no packets or no writes.
+    pub const NOTHING_MEASURED: &str = "nothing-measured";
+    /// The nodes rejected some or all of the writes.
+    pub const REJECTED_WRITES: &str = "rejected-writes";
+
+    /// The reasons for an invalid run that lie with the nodes, provided that other nodes can run the same scenario.
+    pub const NODE_DEFECTS: [&str; 9] = [
+        INCOMPLETE_STATE,
+        FAILED_BOOT,
+        NODE_EXITED,
+        NOTHING_MEASURED,
+        REJECTED_WRITES,
+        NO_CRASH_ROUND,
+        SPLIT_CLUSTER,
+        LINK_FULL,
+        CPU_FULL,
+    ];
 }
 
 /// A problem to add to a [`Verdict`](crate::Verdict).

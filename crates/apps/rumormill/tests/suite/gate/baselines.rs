@@ -62,7 +62,7 @@ fn each_scenario_is_judged_by_its_own_latency() {
             rumormill(dir, &line, 0);
         }
         let text = rumormill(dir, "diff old new --markdown", 1);
-        assert!(text.contains(&format!("{regressed} must not regress")), "{text}");
+        assert!(text.contains(&format!("| ✗ {regressed}")), "{text}");
     }
 
     // No setting of the node slows down only its decisions.
@@ -71,7 +71,10 @@ fn each_scenario_is_judged_by_its_own_latency() {
         let factor = if metric.base() == metric::DECISION { 0.5 } else { 1.0 };
         Some(Value { number: factor * value.number, ..value })
     });
-    assert!(rumormill(dir, "diff old.json new --markdown", 1).contains("decision-p50 regressed by 100%"));
+    assert!(
+        rumormill(dir, "diff old.json new --markdown", 1)
+            .contains("Median decision latency regressed by 100%")
+    );
 }
 
 #[test]
@@ -90,7 +93,7 @@ fn a_threshold_on_the_mean_or_the_median_covers_both() {
 }
 
 #[test]
-fn a_metric_that_the_baseline_lacks_is_listed_and_can_not_pass_a_threshold() {
+fn a_metric_that_the_baseline_lacks_is_listed_and_can_not_pass_a_relative_threshold() {
     let directory = with_result();
     let dir = directory.path();
     save_copy(dir, "old.json", |metric, value| (metric.group != MetricGroup::Bandwidth).then_some(value));
@@ -105,18 +108,18 @@ fn a_metric_that_the_baseline_lacks_is_listed_and_can_not_pass_a_threshold() {
 
     for (options, code) in [
         ("--threshold bandwidth<=+10%", 4),
-        ("--threshold bandwidth<1MB/s", 4),
         ("--threshold bandwidth-p99<=+10%", 4),
         ("--only bandwidth", 4),
         ("--threshold convergence<=+10%", 0),
-        // A failure needs no baseline.
+        // An absolute threshold needs no baseline.
+        ("--threshold bandwidth<1MB/s", 0),
         ("--threshold bandwidth<1B/s", 1),
         ("--threshold bandwidth<=+10% --threshold convergence<1ms", 1),
     ] {
         let text = rumormill(dir, &format!("diff old.json new {options}"), code);
         assert!(text.contains("compared, because the baseline lacks"), "{options}: {text}");
     }
-    assert!(rumormill(dir, "diff new old.json", 1).contains("bandwidth-mean vanished"));
+    assert!(rumormill(dir, "diff new old.json", 1).contains("Vanished from the new result: bandwidth-mean"));
 }
 
 #[test]

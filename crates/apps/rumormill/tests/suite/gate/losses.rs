@@ -83,6 +83,77 @@ fn diff_tolerates_old_losses_only_with_relative_thresholds() {
 }
 
 #[test]
+fn a_row_without_a_baseline_may_lose_nothing() {
+    let directory = dir();
+    let dir = directory.path();
+    run(dir, "--sync delta,digest", 0);
+    fs::rename(dir.join("out"), dir.join("old")).expect("writable");
+    run(dir, "--sync delta,digest --protocol rumormill,foca", 0);
+
+    for (options, code) in [
+        ("", 1),
+        ("--only bandwidth", 1),
+        ("--threshold undelivered<=0", 1),
+        ("--threshold undelivered<=+900%", 1),
+        ("--threshold undelivered{variant=delta}<=1000", 1),
+        ("--threshold undelivered{variant=foca}<=1000", 0),
+        ("--threshold undelivered<=1000 --threshold bandwidth{variant=foca}<1B/s", 1),
+        ("--threshold undelivered<=1000 --threshold bandwidth{variant=foca}<=+10%", 4),
+    ] {
+        normalized_stdout(&mut command(dir, &format!("diff old out --markdown {options}")), code);
+    }
+}
+
+#[test]
+fn a_failed_threshold_outweighs_a_different_scenario() {
+    let directory = dir();
+    let dir = directory.path();
+    run(dir, "--nodes 11", 0);
+    fs::rename(dir.join("out"), dir.join("old")).expect("writable");
+    run(dir, "", 0);
+    for (threshold, code) in [("bandwidth<1MB/s", 4), ("bandwidth<1B/s", 1)] {
+        let text =
+            normalized_stdout(&mut command(dir, &format!("diff old out --threshold {threshold}")), code);
+        assert!(text.contains("Not comparable"), "{text}");
+    }
+}
+
+#[test]
+fn a_count_of_errors_can_not_pass_if_no_row_could_have_had_any() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let dir = dir.path();
+    for (options, threshold, code) in [
+        ("--rate 0", "undelivered<=0", 1),
+        ("--rate 0", "lost-writes<=0", 1),
+        ("--rate 0,5", "undelivered<=0", 0),
+        ("--rate 0,5", "undelivered{writes_per_second=0}<=0", 1),
+        ("--rate 0", "bandwidth<1MB/s", 0),
+        ("--set phases.crash_round=false", "undetected<=0", 1),
+        ("--set phases.crash_round=true", "undetected<=0", 0),
+    ] {
+        for start in [&format!("run --on sim -n 5 -d 5s -q --overwrite --out out {options}"), "diff out out"]
+        {
+            let text =
+                normalized_stdout(&mut command(dir, &format!("{start} --threshold {threshold}")), code);
+            assert_eq!(text.contains("because nothing measured it"), code == 1, "{text}");
+        }
+    }
+}
+
+/// The writes are still queued at the end, so the bandwidth is a lower bound, but the link limits it too.
+#[test]
+fn run_and_diff_both_know_that_a_node_can_not_exceed_its_link() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let overloaded = "run --on sim -n 5 -d 10s --rate 20 --value-size 1kB --values random -q --out out \
+        --set cluster.keys_per_node=200 --set network.rate=100kbit";
+    for start in [overloaded, "diff out out"] {
+        let text =
+            normalized_stdout(&mut command(dir.path(), &format!("{start} --threshold bandwidth<=20kB/s")), 0);
+        assert!(text.contains("✓ bandwidth<=20kB/s: > "), "{text}");
+    }
+}
+
+#[test]
 fn a_failed_command_removes_the_earlier_junit_report() {
     let directory = dir();
     let dir = directory.path();

@@ -2,13 +2,13 @@
 
 use itertools::Itertools;
 use rumormill_results::{
-    Metric, Parameter, RatioMetric, Statistic, Summary, metric,
+    Parameter, RatioMetric, Statistic, Summary, metric,
     significance::{Outcome, TOLERANCE},
     text::capitalize,
     units::{self, short_percent},
 };
 
-use super::phrases::{action, amount, axis_values, circumstances, cost_scope};
+use super::phrases::{action, amount, axis_values, circumstances, cost_scope, quantity};
 use crate::{
     answer::{Change, Claim, Figure, Ratio},
     format,
@@ -63,9 +63,9 @@ fn versus(change: &Change<'_>, are_known: bool) -> String {
     let [from, to] = [change.from, change.to].each_ref().map(amount);
     let values = format!("{from} for {own} and {to} for {other}");
     match change.outcome {
-        Outcome::Unknown => return format!("{} is {values}", noun(metric)),
+        Outcome::Unknown => return format!("{} is {values}", quantity(metric)),
         Outcome::Equal => {
-            return format!("{} is within {} ({values})", noun(metric), short_percent(TOLERANCE));
+            return format!("{} is within {} ({values})", quantity(metric), short_percent(TOLERANCE));
         }
         Outcome::Differs => {}
     }
@@ -82,7 +82,7 @@ fn versus(change: &Change<'_>, are_known: bool) -> String {
             let statistic = if metric.statistic == Some(Statistic::P50) { "median " } else { "" };
             format!("{who} {action} {sooner}{than} ({statistic}{from} vs. {to})")
         }
-        (_, None) => format!("{} is {lower} for {own} than for {other} ({from} vs. {to})", noun(metric)),
+        (_, None) => format!("{} is {lower} for {own} than for {other} ({from} vs. {to})", quantity(metric)),
     }
 }
 
@@ -104,7 +104,7 @@ pub(super) fn parameter(summary: &Summary, axis: &Parameter, claims: &[Claim<'_>
 }
 
 fn movement(change: &Change<'_>) -> String {
-    let noun = noun(change.metric());
+    let noun = quantity(change.metric());
     let [from, to] = [change.from, change.to].each_ref().map(amount);
     match change.outcome {
         Outcome::Differs if change.is_rise() => format!("{noun} rises from {from} to {to}"),
@@ -114,17 +114,13 @@ fn movement(change: &Change<'_>) -> String {
     }
 }
 
-fn noun(metric: Metric) -> String {
-    if metric.is_error_count() { format!("the number of {}", metric.noun()) } else { metric.noun() }
-}
-
 pub(super) fn range(summary: &Summary, changes: &[Change<'_>]) -> String {
     let end = |figure: &Figure<'_>| format!("{} ({})", amount(figure), rows_with(summary, figure));
     let mut clauses = changes.iter().map(|Change { from, to, .. }| {
         if amount(from) == amount(to) {
-            format!("{} is {} throughout", noun(from.metric), amount(from))
+            format!("{} is {} throughout", quantity(from.metric), amount(from))
         } else {
-            format!("{} ranges from {} to {}", noun(from.metric), end(from), end(to))
+            format!("{} ranges from {} to {}", quantity(from.metric), end(from), end(to))
         }
     });
 

@@ -16,6 +16,11 @@ pub(super) fn amount(figure: &Figure<'_>) -> String {
     format!("{bound}{}", figure.metric.unit.show(figure.value.number))
 }
 
+/// A metric as a singular noun.
+pub(super) fn quantity(metric: Metric) -> String {
+    if metric.is_error_count() { format!("the number of {}", metric.noun()) } else { metric.noun() }
+}
+
 /// What follows an amount of traffic, to say which it is.
 pub(super) const fn cost_scope(cost: RatioMetric) -> &'static str {
     match cost {

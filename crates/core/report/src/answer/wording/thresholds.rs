@@ -1,12 +1,14 @@
 //! Sentences about thresholds.
 
+use std::cmp::Ordering;
+
 use rumormill_results::{
     Check, Status, Summary, SummaryKind, Threshold, ThresholdResult,
     text::{capitalize, list},
     units::{self, short_bits},
 };
 
-use super::phrases::{MAX_NAMED_ROWS, axis_values, subject};
+use super::phrases::{MAX_NAMED_ROWS, axis_values, quantity, subject};
 use crate::{answer::Finding, evidence};
 
 /// What became of the thresholds, apart from what the finding says.
@@ -31,7 +33,15 @@ pub(super) fn outcome(summary: &Summary, finding: &Finding<'_>) -> Option<String
 
 pub(super) fn failure(summary: &Summary, result: &ThresholdResult, check: &Check) -> String {
     let row = summary.rows.iter().find(|row| row.name() == check.row);
-    let claim = match result.parsed().filter(|threshold| !threshold.is_change()) {
+    let claim = match result.parsed() {
+        Some(threshold) if threshold.is_change() && check.value.is_some() => {
+            let verb = match check.value.and_then(|change| change.partial_cmp(&0.0)) {
+                Some(Ordering::Greater) => "rose",
+                Some(Ordering::Less) => "fell",
+                _ => "changed",
+            };
+            format!("{} {verb} {}, which fails '{threshold}'", quantity(threshold.metric()), extent(check))
+        }
         Some(threshold) => {
             let source = row.and_then(|row| evidence::source(summary, row, threshold.metric()));
             violation(threshold, check)
@@ -44,6 +54,17 @@ pub(super) fn failure(summary: &Summary, result: &ThresholdResult, check: &Check
     }
 
     format!("For {}, {claim}", row.map_or_else(|| check.row.clone(), |row| subject(summary, row)))
+}
+
+/// The size of a relative change: `by 12%` or `from 0`.
+pub(super) fn extent(check: &Check) -> String {
+    match check.value {
+        Some(change) if !check.is_from_zero => {
+            let bound = if check.is_lower_bound { "at least " } else { "" };
+            format!("by {bound}{}", units::percent(change.abs()))
+        }
+        _ => units::FROM_ZERO.to_owned(),
+    }
 }
 
 fn violation(threshold: &Threshold, check: &Check) -> String {
@@ -80,7 +101,7 @@ fn violation(threshold: &Threshold, check: &Check) -> String {
 /// Says which rows pass, or else how many more checks fail.
 fn other_failures(summary: &Summary) -> Option<String> {
     let checks = summary.thresholds.iter().flat_map(|result| &result.checks);
-    let others = checks.filter(|check| !check.passed).skip(1).count() as u64;
+    let others = checks.filter(|check| !check.passed).skip(1).count();
     let passing: Vec<_> = summary.rows.iter().filter(|row| row.status == Status::Pass).collect();
     let are_all_checked = summary.rows.iter().all(|row| row.status != Status::Ok && row.step.is_none());
 
@@ -102,7 +123,14 @@ fn other_failures(summary: &Summary) -> Option<String> {
         [_, _, ..] if are_all_checked => {
             Some(format!("Only {} of the {} rows pass", passing.len(), summary.rows.len()))
         }
-        _ if others == 1 => Some("Another check fails too".to_owned()),
-        _ => Some(format!("Another {others} checks fail too")),
+        _ => further_failures(others),
+    }
+}
+
+pub(super) fn further_failures(count: usize) -> Option<String> {
+    match count {
+        0 => None,
+        1 => Some("Another check fails too".to_owned()),
+        _ => Some(format!("Another {count} checks fail too")),
     }
 }
