@@ -4,7 +4,7 @@ use std::iter;
 
 use itertools::Itertools;
 use rumormill_results::{
-    Conditions, Network, Row, Summary, metric,
+    Conditions, Network, Row, Summary, SummaryKind, metric,
     text::{capitalize, list},
     units::{self, age, short_bits, short_bytes, short_number, short_percent, time},
 };
@@ -504,7 +504,8 @@ fn runs(summary: &Summary) -> Option<String> {
             counts.len() == 1 && samples.clone().all(|samples| samples.writes == 0) && !summary.has_crashes();
         text += &format!("{} {}", if follows_nothing { "," } else { ":" }, counts.join(", "));
     }
-    if rows.iter().any(|row| row.samples.runs > 1) {
+    // The table of a diff has confidence intervals instead.
+    if summary.kind != SummaryKind::Diff && rows.iter().any(|row| row.samples.runs > 1) {
         text += "; mean ± σ";
     }
     Some(text)

@@ -390,6 +390,7 @@ metrics! {
         #[unit_suffix(" writes/s")]
         HIGHEST_PASSING = "highest-passing", Count, Scalar, Higher, Mean, Listed;
         /// Limit on the p99 convergence latency
+        #[noun("the convergence limit")]
         CONVERGENCE_LIMIT = "convergence-limit", Seconds, Scalar, Lower, Max, Listed;
     }
 }

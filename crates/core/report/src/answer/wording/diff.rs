@@ -20,7 +20,7 @@ pub struct DiffAnswer {
     pub results: Vec<ThresholdResult>,
     /// The names of the metrics and rows that have no verdict.
     pub omitted: Vec<(String, Undecided)>,
-    /// Why the comparison can't pass even if nothing fails, which is the gravest reason for a needed verdict to lack.
+    /// Set if the comparison can't pass without one of those verdicts. It is the gravest of their reasons.
     pub undecided: Option<Undecided>,
     /// What keeps the results from being compared, if anything.
     pub obstacles: Vec<String>,
