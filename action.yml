@@ -129,6 +129,10 @@ runs:
         # Finds the comment of an earlier run of the same scenario. It is a hash, because options may hold secrets.
         sum=$(printf '%s\0' "$GITHUB_WORKFLOW" "$GITHUB_JOB" "$MATRIX" "$OLD" "$NEW" "$SCENARIO" "$OPTIONS" | sha256sum)
         export MARK="<!-- rumormill ${sum:0:8} -->"
+        # GitHub rejects a comment of over 65,536 characters.
+        if (($(wc -c <"$COMMENT") > 60000)); then
+          printf '%s\n\nThe rest is in the summary of the run.\n' "$(head -c 60000 "$COMMENT" | sed '$d')" >"$COMMENT"
+        fi
         printf '\n[Results of both versions](%s)\n%s\n' "$ARTIFACT_URL" "$MARK" >>"$COMMENT"
         comments=repos/$GITHUB_REPOSITORY/issues
         earlier=$(gh api --paginate "$comments/$NUMBER/comments" --jq '.[] | select(.user.type == "Bot" and (.body | contains(env.MARK))) | .id' | tail -n 1)

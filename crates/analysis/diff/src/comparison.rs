@@ -51,8 +51,11 @@ impl<'a> Comparison<'a> {
                 by_name.entry(&check.row).or_default().extend(result.metric());
             }
         }
-        let failures = pairing.pairs.iter().map(|pair| by_name.remove(&pair.name()).unwrap_or_default());
-        let failures = failures.collect_vec();
+        let mut failures = Vec::new();
+        for pair in &pairing.pairs {
+            failures
+                .push(pair.names().filter_map(|name| by_name.get(&name)).flatten().copied().collect_vec());
+        }
 
         for (index, (pair, failed)) in pairing.pairs.iter().zip(&failures).enumerate() {
             if pairing.is_comparable() && failed.iter().any(|metric| metric.unit == Unit::Rate) {
@@ -82,7 +85,7 @@ impl<'a> Comparison<'a> {
                     status: statuses.get(&row.name()).copied().filter(|_| is_new).unwrap_or_default(),
                     relative: None,
                     differences: Vec::new(),
-                    ..(*row).clone()
+                    ..side.with_all_losses(row)
                 };
                 rows.push((row, runs.clone()));
             }
@@ -130,11 +133,20 @@ impl<'a> Comparison<'a> {
     }
 }
 
-/// The message types that gained the most bytes. Even a summary without its runs has these figures.
-fn grew_most(place: &Place, pair: &Pair<'_>) -> impl Iterator<Item = ComparedMetric> {
+/// The kinds of traffic that gained the most bytes. Even a summary without its runs has these figures.
+fn grew_most(place: &Place, pair: &Pair<'_>) -> Vec<ComparedMetric> {
     let all = metric::BANDWIDTH_FOR.parts().into_iter().map(|metric| {
         ComparedMetric::new(place, metric, pair.rows().map(|row| Value::exact(row.metrics.or_zero(metric))))
     });
-    all.filter(ComparedMetric::has_risen)
-        .k_largest_by(NAMED_TYPES, |left, right| left.rise().total_cmp(&right.rise()))
+    let mut grown = all.filter(ComparedMetric::has_risen).collect_vec();
+    grown.sort_by(|left, right| right.rise().total_cmp(&left.rise()));
+
+    // Headers only show that there are more packets, so the list also has the first of the protocol's messages.
+    let is_overhead = |row: &ComparedMetric| {
+        metric::OVERHEAD_TYPES.iter().any(|name| row.metric.message_type == Some(name))
+    };
+    let first_message = grown.iter().position(|row| !is_overhead(row));
+    let kept =
+        grown.into_iter().enumerate().filter(|&(rank, _)| rank < NAMED_TYPES || Some(rank) == first_message);
+    kept.map(|(_, row)| row).collect()
 }

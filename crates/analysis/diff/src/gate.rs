@@ -135,7 +135,9 @@ impl Gate<'_> {
 
         // A relative threshold only sets a tolerance, so it implies nothing, and allows nothing without a baseline.
         let added = self.pairing.unpaired().new;
-        let mut gated = Vec::from_iter(added.iter().map(|&row| (row, &absolute[..])));
+        let totals = added.iter().map(|row| new.with_all_losses(row)).collect_vec();
+        let allowances = absolute.iter().filter(|own| own.is_upper).cloned().collect_vec();
+        let mut gated = Vec::from_iter(totals.iter().map(|row| (row, &allowances[..])));
         let results = &mut self.answer.results;
         if new.summary.is_load_test() {
             // `load` has its own criteria for the deliveries of a step.
@@ -193,12 +195,11 @@ impl Gate<'_> {
         let mut worse = HashMap::<_, Vec<_>>::new();
         for row in self.diff.rows.iter().filter(|row| row.is_judged) {
             let pair = &self.pairing.pairs[row.place.pair];
-            let name = pair.name();
-            if covered.contains(&(name.clone(), row.metric)) {
+            if pair.names().any(|name| covered.contains(&(name, row.metric))) {
                 self.answer.tolerated.extend((row.finding == Finding::Worse).then_some(row.metric));
             } else if row.finding == Finding::Worse {
                 let change = Value { number: row.change.unwrap_or(f64::INFINITY), ..row.means.new };
-                worse.entry(row.metric).or_default().push(Check::of_change(name, false, change));
+                worse.entry(row.metric).or_default().push(Check::of_change(pair.name(), false, change));
             } else if let Some(reason) = row.undecided.filter(|_| pair.rows().new.status.is_valid()) {
                 self.omit(row.metric.name(), reason, self.needs_verdict(row, reason));
             } else if row.finding == Finding::NotSignificant {

@@ -9,7 +9,7 @@ use rumormill_report::{
     layout::{Block, Cell, Fact, Interval, Overlay, Tone, with_warning_markers},
 };
 use rumormill_results::{
-    Report, Statistic, Summary, Undecided, Unit,
+    Report, Requirement, Statistic, Summary, ThresholdResult, Undecided, Unit,
     metric::{self, AcrossSeeds, Kind},
     units::{self, NO_VALUE},
 };
@@ -59,8 +59,18 @@ impl Comparison<'_> {
         };
         // The table has each side's errors, whereas these lines would add them up.
         layout.checks.retain(|check| check.tone != Tone::Bad);
-        // The title already states the built-in rules that were broken.
+        // The title already states the built-in rules that were broken, and quotes a relative threshold that fails alone.
         layout.thresholds.retain(|result| result.parsed().is_some());
+        let failed = layout.thresholds.iter().positions(ThresholdResult::has_failed).exactly_one().ok();
+        if let Some(index) = failed
+            && let ThresholdResult { threshold: Requirement::Threshold(threshold), checks, .. } =
+                &layout.thresholds[index]
+            && threshold.is_change()
+            && checks.len() == 1
+        {
+            layout.thresholds.remove(index);
+        }
+        layout.sources.clear();
 
         if let [only] = &Vec::from_iter(self.pairing.settings.facts())[..] {
             layout.setting += &format!(" Only one thing differs: {}.", only.text);
@@ -215,8 +225,8 @@ fn has_more_errors(row: &ComparedMetric) -> bool {
 /// Formats an interval in percent. It has no useful upper limit if some runs measured zero.
 fn show_interval([low, high]: [f64; 2]) -> String {
     let decimals = usize::from(high - low < 0.02 || low.abs().min(high.abs()) < 0.01);
-    let show = |end: f64| if end < 100.0 { format!("{:+.decimals$}", 100.0 * end) } else { "∞".to_owned() };
-    format!("[{}, {}]", show(low), show(high))
+    let show = |end: f64| format!("{:+.decimals$}", 100.0 * end);
+    format!("[{}, {}]", show(low), if high < 100.0 { show(high) } else { "∞".to_owned() })
 }
 
 /// States the rule by which `diff` judged its rows.

@@ -66,11 +66,15 @@ impl<'a> Pairing<'a> {
         let unpaired = pairing.unpaired();
         let points: (Vec<_>, Vec<_>) =
             pairing.pairs.iter().map(Pair::rows).map(|rows| (&rows.old.point, &rows.new.point)).unzip();
-        for (side, rows, points) in [("OLD", unpaired.old, points.0), ("NEW", unpaired.new, points.1)] {
+        for (side, rows, points, others) in [
+            ("OLD", unpaired.old, points.0, &pairing.sides.new.rows),
+            ("NEW", unpaired.new, points.1, &pairing.sides.old.rows),
+        ] {
             // Another variant is a change to evaluate, whereas another sweep point makes another experiment.
             for Row { variant, point, .. } in rows {
+                let is_own = others.iter().all(|other| other.row.variant != *variant);
                 let SettingDifferences { node_settings, experiment_settings, .. } = &mut pairing.settings;
-                match points.iter().any(|paired| paired.agrees_with(point)) {
+                match points.iter().any(|&paired| paired == point || is_own && paired.agrees_with(point)) {
                     true => node_settings.insert(format!("only {side} has the variant {variant}")),
                     false => experiment_settings.insert(format!("only {side} has the sweep point {point}")),
                 };
@@ -154,6 +158,11 @@ impl<'a> Pair<'a> {
     /// The name by which checks refer to it. Between two results, that is the name of the new row.
     pub(crate) fn name(&self) -> String {
         self.point.row_name(&self.rows.new.row.variant)
+    }
+
+    /// Its own name and that of its new row, which differ if that row lacks a swept key.
+    pub(crate) fn names(&self) -> impl Iterator<Item = String> {
+        [self.name(), self.rows.new.row.name()].into_iter()
     }
 
     /// The variant, or both if they differ.

@@ -81,7 +81,7 @@ impl Diff {
             let is_evaluated = evaluated.contains(&metric);
             let unmatched = UnmatchedMetric { place: place.clone(), metric };
             let must_stay = chosen.contains(&metric) || is_evaluated && must_report_loss(metric, rows);
-            if must_stay && has_vanished(metric, sides) {
+            if must_stay && has_vanished(metric, sides) || metric == metric::LOST_KEYS && drops_state(rows) {
                 self.vanished.push(unmatched.clone());
             }
 
@@ -207,13 +207,23 @@ fn new_violation(metric: Metric, sides: Sides<&SideRow<'_>>) -> Option<Sides<Val
 
 /// Whether the new row has to count this kind of loss because the old one did, whatever the user chose to check.
 /// Another protocol may have no replicas to compare, but any library can report checksums.
-pub(crate) fn must_report_loss(metric: Metric, Sides { old, new }: Sides<&Row>) -> bool {
-    let is_same_protocol =
-        old.setup.as_ref().zip(new.setup.as_ref()).is_some_and(|(old, new)| old.protocol == new.protocol);
+pub(crate) fn must_report_loss(metric: Metric, rows @ Sides { old, new }: Sides<&Row>) -> bool {
     let lacks_checksums = metric == metric::DIVERGED && new.not_checked == Some(NotChecked::NoChecksums);
     new.status.is_valid()
         && must_be_reported_again(metric, old.metrics.number(metric).filter(|_| old.has_measured(metric)))
-        && (metric.group != MetricGroup::Consistency || is_same_protocol || lacks_checksums)
+        && (metric.group != MetricGroup::Consistency || is_same_protocol(rows) || lacks_checksums)
+}
+
+/// Whether a library has stopped declaring its state, after which none of its keys can go missing.
+fn drops_state(rows @ Sides { old, new }: Sides<&Row>) -> bool {
+    is_same_protocol(rows)
+        && old.has_state()
+        && !new.has_state()
+        && new.not_checked != Some(NotChecked::NotReported)
+}
+
+fn is_same_protocol(rows: Sides<&Row>) -> bool {
+    rows.iter().map(|row| row.setup.as_ref().map(|setup| &setup.protocol)).all_equal()
 }
 
 /// Whether an old value means that the new side must have the metric too. A library only reports `lost-keys` if

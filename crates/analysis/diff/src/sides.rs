@@ -3,7 +3,9 @@
 use std::{borrow::Cow, collections::BTreeMap};
 
 use itertools::Itertools;
-use rumormill_results::{Metric, Origin, Row, RunEntry, Summary, Threshold, Value, metric::AcrossSeeds};
+use rumormill_results::{
+    GATED_LOSSES, Metric, Origin, Row, RunEntry, Summary, Threshold, Value, metric::AcrossSeeds,
+};
 
 use crate::load;
 
@@ -48,6 +50,15 @@ impl<'a> Side<'a> {
             SideRow { index, row, runs, origin: origins.get(&index) }
         });
         Self { summary, rows: rows.collect() }
+    }
+
+    /// A copy of a row with all of its losses. The outcome of a load test only has those of a single step.
+    pub(crate) fn with_all_losses(&self, row: &Row) -> Row {
+        let mut row = row.clone();
+        if let Some(test) = self.summary.load_tests().iter().find(|test| test.name() == row.name()) {
+            GATED_LOSSES.into_iter().for_each(|metric| row.metrics.set_optional(metric, test.value(metric)));
+        }
+        row
     }
 
     /// The name of the variant, if all rows have the same one.

@@ -177,7 +177,7 @@ pub(crate) fn thresholds(texts: &[String], allows_change: bool) -> Result<Vec<Th
 pub(crate) fn metrics(option: &str, names: &[String]) -> Result<Vec<Metric>, Error> {
     let mut metrics = Vec::new();
     for name in names {
-        let Some(metric) = Metric::find(name) else {
+        let Some(metric) = Metric::find(name.trim()) else {
             return Err(Error::input(format!("unknown metric `{name}` for `{option}`"))
                 .hint("expected a name such as `bandwidth`; `rumormill keys metrics` lists them"));
         };

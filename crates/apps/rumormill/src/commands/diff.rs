@@ -60,14 +60,15 @@ The test needs three runs per side. With fewer, `diff` passes identical results 
 
 Load tests are compared by their sustained rates. A drop of more than 15% (25% with real nodes) is a
 regression, and so is new data loss or a rise of more than 25% in the default limit on convergence.
-If only latency limits the new test, the latencies of its steps must confirm the drop.
+If only latency limits the new test, the latencies of its steps must confirm the drop. --across,
+--only, --all-metrics and --out don't apply to load tests.
 
 Exit codes:
   0  No regression
   1  Regression, missing metric or row, or failed threshold
   2  Invalid input
   3  OLD is invalid, or NEW is for a reason that doesn't lie with its nodes
-  4  Too few runs, a threshold that can't be judged, or another cluster, network or workload";
+  4  Too few runs, a threshold that can't be judged, or another cluster, network, workload or sweep";
 
 #[derive(Debug, Args)]
 pub(crate) struct DiffArgs {

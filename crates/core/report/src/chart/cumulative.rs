@@ -130,7 +130,11 @@ pub(super) fn cdf<'a>(report: &Report, metric: Metric) -> Drawing<'a> {
 
 /// The cumulative distributions of an old and a new row.
 pub(crate) fn overlay<'a>(report: &Report, Overlay { metric, rows, label }: &Overlay) -> Drawing<'a> {
-    cdf_of(report, *metric, rows, Chart::new("cdf", &capitalize(metric.bare_noun()), label))
+    let mut chart = Chart::new("cdf", &capitalize(metric.bare_noun()), label);
+    if rows.iter().any(|&row| report.histograms_of(row).and_then(|all| all.samples(*metric)).is_none()) {
+        chart.captions.push("A curve is missing, because its result has no histograms.".to_owned());
+    }
+    cdf_of(report, *metric, rows, chart)
 }
 
 fn cdf_of<'a>(report: &Report, metric: Metric, indexes: &[usize], mut chart: Chart) -> Drawing<'a> {

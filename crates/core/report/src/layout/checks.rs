@@ -125,6 +125,9 @@ pub(super) fn threshold(result: &ThresholdResult) -> Notice {
         ([only @ Check { value: Some(rate), .. }], _) if is_in_bits => {
             format!(": {} ({})", result.show(only), units::bits_per_second(*rate))
         }
+        (_, [only]) if result.parsed().is_none() && only.value.is_none() && !only.is_from_zero => {
+            format!(": fails for {}", only.row)
+        }
         ([only], _) => format!(": {}", result.show(only)),
         (_, []) => " passes in every row".to_owned(),
         _ if !result.has_failed() => format!(" is undecided in {} of {rows} rows", failed.len()),

@@ -30,19 +30,24 @@ fn every_format_names_the_message_types_that_grew_most() {
     let mut types = metric::BANDWIDTH_FOR.parts();
     types.sort_by(|&left, &right| growth(right).total_cmp(&growth(left)));
 
+    // The two largest are overhead, so the largest message type follows.
+    let first_message =
+        types.iter().position(|part| !metric::OVERHEAD_TYPES.contains(&part.suffix().expect("a type")));
+    let types = [types[0], types[1], types[first_message.expect("pings are messages")]];
+
     let found = Json::parse(output(dir, "diff baseline.json new --json").stdout);
     let listed = found["diff"]["grew_most"].items();
-    assert_eq!(listed.len(), 2, "{found}");
+    assert_eq!(listed.len(), 3, "{found}");
     for (entry, part) in listed.iter().zip(&types) {
         assert_eq!(entry["metric"], part.name().as_str());
         assert_eq!(entry["new"].number() - entry["old"].number(), growth(*part));
     }
 
-    for options in ["--out diff", "--markdown", "--threshold bandwidth<1B/s"] {
+    for options in ["--out diff", "--markdown", "--threshold bandwidth<1B/s", "--threshold bandwidth<=+10%"] {
         let text = normalized_stdout(&mut raw_command(dir, &format!("diff baseline.json new {options}")), 1);
         assert_eq!(text.matches("bandwidth-mean").count(), 1, "{text}");
-        assert_eq!(text.matches("bandwidth-for-").count(), 2, "{text}");
-        for part in &types[..2] {
+        assert_eq!(text.matches("bandwidth-for-").count(), 3, "{text}");
+        for part in &types {
             assert!(text.contains(&format!("+{}", part.unit.show(growth(*part)))), "{text}");
         }
     }
@@ -87,6 +92,11 @@ fn a_library_that_can_no_longer_spread_its_state_has_regressed() {
         assert!(!text.contains("INVALID") && !text.contains("--state-size"), "{text}");
     }
 
+    // Without a state, no key could go missing.
+    let mut stateless = library_command(dir, "stateless", "--repetitions 4 --duration 10s --state-size 256B");
+    normalized_stdout(&mut stateless, 0);
+    assert!(failed_diff(dir, "none stateless --only convergence-p50").contains("lost-keys"));
+
     let text = normalized_stdout(&mut raw_command(dir, "diff lose-many none"), 3);
     assert_eq!(text.matches("incomplete-state").count(), 1, "{text}");
 }
@@ -104,6 +114,9 @@ fn a_change_from_zero_has_no_percentage() {
     for (line, code) in [("diff old new --threshold false-positives<=+10% --out diff", 1), ("report diff", 0)]
     {
         let text = normalized_stdout(&mut raw_command(dir, line), code);
-        assert!(text.contains("false-positives<=+10%: from 0") && !text.contains("inf"), "{text}");
+        assert!(
+            text.contains("rose from 0, which fails 'false-positives<=+10%'") && !text.contains("inf"),
+            "{text}"
+        );
     }
 }

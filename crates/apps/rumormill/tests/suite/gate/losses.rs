@@ -2,7 +2,7 @@
 
 use std::{fs, path::Path};
 
-use rumormill_results::{Status, metric};
+use rumormill_results::{Status, SummaryKind, metric};
 use tempfile::TempDir;
 
 use crate::{
@@ -95,6 +95,7 @@ fn a_row_without_a_baseline_may_lose_nothing() {
         ("--only bandwidth", 1),
         ("--threshold undelivered<=0", 1),
         ("--threshold undelivered<=+900%", 1),
+        ("--threshold undelivered>=0", 1),
         ("--threshold undelivered{variant=delta}<=1000", 1),
         ("--threshold undelivered{variant=foca}<=1000", 0),
         ("--threshold undelivered<=1000 --threshold bandwidth{variant=foca}<1B/s", 1),
@@ -102,6 +103,37 @@ fn a_row_without_a_baseline_may_lose_nothing() {
     ] {
         normalized_stdout(&mut command(dir, &format!("diff old out --markdown {options}")), code);
     }
+}
+
+#[test]
+fn a_threshold_covers_a_row_that_lacks_a_swept_key_at_every_point() {
+    let directory = dir();
+    let dir = directory.path();
+    run(dir, "--protocol rumormill,foca --fanout 1,2", 0);
+    let across = "diff out --across variant=delta,foca --only undelivered";
+    let text = normalized_stdout(&mut command(dir, across), 1);
+    assert!(text.contains("Undelivered writes regressed from 0"), "{text}");
+    normalized_stdout(&mut command(dir, &format!("{across} --threshold undelivered<=1000")), 0);
+}
+
+/// The loss is in a step of the search, rather than in the one at the sustained rate.
+#[test]
+fn a_load_test_without_a_baseline_may_lose_nothing_in_any_step_that_passed() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let dir = dir.path();
+    let load = "load --on sim -n 3 -d 3s --max-rate 10 --state-size 1kB --threshold convergence<1m -q";
+    for (out, sync) in [("old", "delta"), ("new", "delta,digest")] {
+        normalized_stdout(&mut command(dir, &format!("{load} --sync {sync} --out {out}")), 0);
+    }
+    normalized_stdout(&mut command(dir, "diff old new"), 0);
+
+    let mut new = summary(&dir.join("new"));
+    let mut tests = new.load_tests().to_vec();
+    tests[1].errors.insert(metric::UNDELIVERED.name(), 1);
+    new.kind = SummaryKind::Load(tests);
+    fs::write(dir.join("lossy.json"), serde_json::to_vec(&new).expect("plain data")).expect("writable");
+    let text = normalized_stdout(&mut command(dir, "diff old lossy.json"), 1);
+    assert!(text.contains("1 undelivered write") && !text.contains("no lost writes"), "{text}");
 }
 
 #[test]

@@ -65,13 +65,12 @@ impl DiffAnswer {
         let mut missed = Vec::new();
         for result in &self.results {
             let Some(worst) = result.worst_failure(Check::has_failed) else { continue };
-            let is_new = !new.is_load_test() && result.checks.iter().all(|check| check.is_from_zero);
             match &result.threshold {
                 Requirement::NoDefect(code) => defects.push(Warning::phrase(code) + &place(new, result)),
-                Requirement::NoRegression(metric) if metric.is_error_count() && is_new => {
-                    errors.push(new_errors(new, *metric, result));
-                }
-                Requirement::NoRegression(metric) => regressions.push((*metric, result, worst)),
+                Requirement::NoRegression(metric) => match new_errors(new, *metric, result) {
+                    Some(phrase) => errors.push(phrase),
+                    None => regressions.push((*metric, result, worst)),
+                },
                 Requirement::Measured(metric) => vanished.push(metric.name() + &place(new, result)),
                 Requirement::EveryRow => {
                     vanished.extend(result.checks.iter().map(|check| format!("the row {}", check.row)));
@@ -130,16 +129,19 @@ pub fn contrast(summary: &Summary, point: &str) -> String {
     if point.is_empty() { title } else { format!("With {point}: {title}") }
 }
 
-/// The total of an error count in the rows that failed, as in `270 undelivered writes in 3 runs`.
-fn new_errors(new: &Summary, metric: Metric, result: &ThresholdResult) -> String {
-    let rows = new.rows.iter().filter(|row| result.checks.iter().any(|check| check.row == row.name()));
-    let errors = metric.counted(rows.clone().map(|row| row.metrics.count(metric)).sum());
-    match rows.exactly_one() {
-        Ok(row) if row.samples.runs > 1 => {
-            format!("{errors} in {} runs{}", row.samples.runs, place(new, result))
-        }
-        _ => errors + &place(new, result),
+/// The total of an error count, as in `270 undelivered writes in 3 runs`. `None` unless the checks name whole rows that had
+/// no such errors before.
+fn new_errors(new: &Summary, metric: Metric, result: &ThresholdResult) -> Option<String> {
+    let mut rows = Vec::new();
+    for check in &result.checks {
+        rows.push(new.rows.iter().find(|row| check.is_from_zero && row.name() == check.row)?);
     }
+    let errors = metric.counted(rows.iter().map(|row| row.metrics.count(metric)).sum());
+    let runs = match rows[..] {
+        [row] if row.samples.runs > 1 => format!(" in {} runs", row.samples.runs),
+        _ => String::new(),
+    };
+    metric.is_error_count().then(|| format!("{errors}{runs}{}", place(new, result)))
 }
 
 /// Says in which rows a built-in rule was broken, unless the result has only one.
