@@ -10,28 +10,11 @@ use rumormill_results::{
 };
 use serde::Serialize;
 
-use crate::{ComparedMetric, Diff, Finding, Pairing, Sides, method, regression::must_report_loss};
+use crate::{ComparedMetric, Criteria, Diff, Finding, Pairing, Sides, method, regression::must_report_loss};
 
 /// What to do about a baseline that an older method has measured.
 const RENEWAL: &str =
     "To renew the baseline, run its command again on the old code, with this version of rumormill.";
-
-/// The user's definition of a regression.
-#[derive(Clone, Debug, Default)]
-pub struct Criteria {
-    /// The tolerance, relative to the old value. The default depends on the kind of result.
-    pub min_effect: Option<f64>,
-    /// Thresholds, each of which replaces the default regression rule for its metric.
-    pub thresholds: Vec<Threshold>,
-    /// The metrics to evaluate. If empty, the default set is used.
-    pub only: Vec<Metric>,
-}
-
-impl Criteria {
-    pub(crate) const fn is_explicit(&self) -> bool {
-        !self.thresholds.is_empty() || !self.only.is_empty()
-    }
-}
 
 /// The overall outcome of a comparison.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]

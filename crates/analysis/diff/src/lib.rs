@@ -22,6 +22,7 @@ mod sides;
 pub use comparable::{InvalidResults, SettingDifferences};
 pub use comparison::Comparison;
 pub use diff::{ComparedMetric, Diff, Finding, RateChange, UnmatchedMetric};
-pub use gate::{Conclusion, Criteria, Judgment};
+pub use gate::{Conclusion, Judgment};
 pub use pairing::Pairing;
+pub use regression::Criteria;
 pub use sides::{Side, SideRow, Sides};

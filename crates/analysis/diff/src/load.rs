@@ -4,7 +4,7 @@ mod latency;
 
 use itertools::Itertools;
 use rumormill_results::{
-    LimitCause, LoadResult, Metric, MetricGroup, Row, Summary, Threshold, Value,
+    LimitCause, LoadResult, Metric, MetricGroup, Value,
     metric::{self, RegressionRule},
     text::list,
     units::{self, pluralize, time},
@@ -29,15 +29,6 @@ const REAL_TOLERANCE: f64 = 0.25;
 
 /// The latency curves must confirm this much of the tolerance. Requiring all of it would miss changes just beyond it.
 const CURVE_TOLERANCE_FRACTION: f64 = 2.0 / 3.0;
-
-/// The outcome of each test with the settings of the whole test, because the search chose those of its step.
-pub(crate) fn outcomes(summary: &Summary, thresholds: &[Threshold]) -> Vec<Row> {
-    let mut rows = summary.outcome_rows(thresholds);
-    for (row, test) in rows.iter_mut().zip(summary.load_tests()) {
-        row.setup.iter_mut().for_each(|setup| setup.settings.clone_from(&test.changed_settings));
-    }
-    rows
-}
 
 /// Finds the changes between load tests, and adds the differences in their settings that other results can't have.
 /// Also returns remarks on how far to trust the changes.

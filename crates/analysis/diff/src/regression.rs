@@ -17,13 +17,29 @@ use rumormill_results::{
 };
 
 use crate::{
-    ComparedMetric, Criteria, Diff, Finding, SideRow, Sides, UnmatchedMetric, diff::Place, method,
-    pairing::Pair,
+    ComparedMetric, Diff, Finding, SideRow, Sides, UnmatchedMetric, diff::Place, method, pairing::Pair,
 };
 
 /// The least change that counts without a t-test, which has little power with three runs. Three healthy runs
 /// are all worse than three others one time in 20, but rarely by this much.
 const SHIFT_TOLERANCE: f64 = 0.25;
+
+/// The user's definition of a regression.
+#[derive(Clone, Debug, Default)]
+pub struct Criteria {
+    /// The tolerance, relative to the old value. The default depends on the kind of result.
+    pub min_effect: Option<f64>,
+    /// Thresholds, each of which replaces the default regression rule for its metric.
+    pub thresholds: Vec<Threshold>,
+    /// The metrics to evaluate. If empty, the default set is used.
+    pub only: Vec<Metric>,
+}
+
+impl Criteria {
+    pub(crate) const fn is_explicit(&self) -> bool {
+        !self.thresholds.is_empty() || !self.only.is_empty()
+    }
+}
 
 impl Diff {
     /// Tests the metrics of each pair.

@@ -7,8 +7,6 @@ use rumormill_results::{
     GATED_LOSSES, Metric, Origin, Row, RunEntry, Summary, Threshold, Value, metric::AcrossSeeds,
 };
 
-use crate::load;
-
 /// The rows of a result that take part in a comparison.
 #[derive(Clone, Debug)]
 pub struct Side<'a> {
@@ -31,11 +29,16 @@ pub struct SideRow<'a> {
 impl<'a> Side<'a> {
     /// The rows of a summary that a comparison is about. A load test has one for the outcome of each test.
     pub fn rows_of(summary: &'a Summary, thresholds: &[Threshold]) -> Cow<'a, [Row]> {
-        if summary.is_load_test() {
-            load::outcomes(summary, thresholds).into()
-        } else {
-            (&summary.rows).into()
+        if !summary.is_load_test() {
+            return Cow::Borrowed(&summary.rows);
         }
+
+        // The search chose the settings of each step, so those of the whole test take their place.
+        let mut rows = summary.outcome_rows(thresholds);
+        for (row, test) in rows.iter_mut().zip(summary.load_tests()) {
+            row.setup.iter_mut().for_each(|setup| setup.settings.clone_from(&test.changed_settings));
+        }
+        Cow::Owned(rows)
     }
 
     /// A summary with [its rows](Self::rows_of). `origins` has the inputs of those whose runs are at hand, by index.
