@@ -63,7 +63,12 @@ fn with_thresholds(
 
 /// The exit code and the JSON output.
 fn diff(dir: &Path, arguments: &[String]) -> Result<(i32, Json), TestCaseError> {
-    let output = Command::new(BINARY).current_dir(dir).args(["diff", "--json"]).args(arguments).output()?;
+    let output = Command::new(BINARY)
+        .current_dir(dir)
+        .env_clear()
+        .args(["diff", "--json"])
+        .args(arguments)
+        .output()?;
     prop_assert!(output.stderr.is_empty(), "{arguments:?}: {}", String::from_utf8_lossy(&output.stderr));
     Ok((output.status.code().expect("it wasn't killed"), Json::parse(&output.stdout)))
 }

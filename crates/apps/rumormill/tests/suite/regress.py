@@ -1,4 +1,4 @@
-"""A broadcast with heartbeats. The argument plants one regression. With STORE set, it has an initial state."""
+"""A broadcast with heartbeats. The argument plants one regression. STORE gives it an initial state."""
 
 import os
 import struct
