@@ -73,7 +73,9 @@ impl DiffAnswer {
                 },
                 Requirement::Measured(metric) => vanished.push(metric.name() + &place(new, result)),
                 Requirement::EveryRow => {
-                    vanished.extend(result.checks.iter().map(|check| format!("the row {}", check.row)));
+                    let noun = if result.checks.len() == 1 { "row" } else { "rows" };
+                    let names = result.checks.iter().map(|check| check.row.clone()).collect();
+                    vanished.push(format!("the {noun} {}", short_list(names)));
                 }
                 Requirement::Threshold(_) | Requirement::Described(_) => {
                     missed.push(thresholds::failure(new, result, worst));
@@ -98,7 +100,7 @@ impl DiffAnswer {
             ("Vanished from the new result: ", vanished),
         ] {
             if !phrases.is_empty() {
-                sentences.push(capitalize(&format!("{start}{}", short_list(phrases))));
+                sentences.push(capitalize(&format!("{start}{}", list(&phrases))));
             }
         }
         sentences.extend(thresholds::further_failures(missed.len().saturating_sub(1)));
