@@ -1,6 +1,6 @@
 //! Dispatches to all collectors. A new metric group must be added to every item in this file.
 
-use rumormill_protocol::{Key, Time};
+use rumormill_protocol::{Key, NodeId, Time};
 use rumormill_results::{Run, StatusChanges};
 use rumormill_scenario::Case;
 
@@ -41,8 +41,10 @@ impl Collectors {
         let nodes = truth.generations.nodes();
         let start = truth.measured.start;
         let elects = case.subject().membership.election_lease.is_some();
+        // An earlier run on the same cluster may have added nodes, or crashed some.
+        let live = (0..nodes as u32).map(NodeId).filter(|&node| truth.generations.is_up_now(node)).collect();
         Self {
-            election: ElectionCollector::new(elects, nodes, truth.generations.initial_nodes(), start),
+            election: ElectionCollector::new(elects, nodes, live, start),
             consensus: ConsensusCollector::default(),
             conflicts: ConflictsCollector::new(case.workload.hot_keys > 0, nodes),
             churn: ChurnCollector::default(),

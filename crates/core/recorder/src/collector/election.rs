@@ -91,9 +91,8 @@ impl Collector for ElectionCollector {
 }
 
 impl ElectionCollector {
-    /// Creates the collector for `nodes` nodes, of which the first `initial_nodes` are up from the start.
-    pub(crate) fn new(is_enabled: bool, nodes: usize, initial_nodes: usize, start: Time) -> Self {
-        let live = (0..initial_nodes as u32).map(NodeId).collect();
+    /// Creates the collector for `nodes` nodes, of which the `live` ones are up from the start.
+    pub(crate) fn new(is_enabled: bool, nodes: usize, live: BTreeSet<NodeId>, start: Time) -> Self {
         Self { is_enabled, start, leader_by_node: vec![None; nodes], live, ..Self::default() }
     }
 
@@ -276,7 +275,7 @@ mod tests {
 
     /// Three nodes follow the first one, since before the start at 10 s.
     fn leaders() -> ElectionCollector {
-        let mut leaders = ElectionCollector::new(true, 3, 3, s(10));
+        let mut leaders = ElectionCollector::new(true, 3, (0..3).map(NodeId).collect(), s(10));
         for node in 0..3 {
             leaders.follow(s(5), NodeId(node), Some((NodeId(0), 1)));
         }
@@ -375,7 +374,7 @@ mod tests {
 
     #[test]
     fn an_election_does_not_wait_for_new_nodes() {
-        let mut leaders = ElectionCollector::new(true, 6, 3, s(10));
+        let mut leaders = ElectionCollector::new(true, 6, (0..3).map(NodeId).collect(), s(10));
         for node in 0..3 {
             leaders.follow(s(5), NodeId(node), Some((NodeId(0), 1)));
         }
