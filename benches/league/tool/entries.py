@@ -131,8 +131,9 @@ def problems(entry):
         yield "give either `command` or `protocol`"
     if entry.pinned_in.rpartition("/")[2] not in PIN_FILES:
         yield f"`pinned_in` must be one of {', '.join(PIN_FILES)}"
-    if not is_pinned(entry):
-        yield f"{entry.pinned_in} does not pin {entry.package} to exactly the version {entry.version}"
+    # Our own node gets its next version before the league is remeasured, so only a measurement checks it.
+    if entry.package != "rumormill-node" and not is_pinned(entry):
+        yield not_pinned(entry)
 
     for scenario in entry.cannot:
         if scenario not in scenarios.ALL:
@@ -154,6 +155,10 @@ def grid_problems(entry):
             re.fullmatch(r"\w+=[\w.%/+-]+", pair) for pair in assignments(settings)
         ):
             yield f'`{name}` must be a table of numbers or words, such as {{ interval = "1s" }}'
+
+
+def not_pinned(entry):
+    return f"{entry.pinned_in} does not pin {entry.package} to exactly the version {entry.version}"
 
 
 def is_pinned(entry):

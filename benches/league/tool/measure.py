@@ -8,7 +8,7 @@ import queue
 import tempfile
 import time
 
-from . import programs, results, scenarios
+from . import entries, programs, results, scenarios
 from .common import LeagueError
 
 # Exit codes with a result: done, a threshold failed, and a run is invalid.
@@ -17,6 +17,10 @@ WITH_RESULT = (0, 1, 3)
 
 def renew(points):
     """Replaces each results file once all its points are measured. A failure leaves the file untouched."""
+    for point in points:
+        if not entries.is_pinned(point.entry):
+            raise LeagueError(f"{point}: {entries.not_pinned(point.entry)}")
+
     measured = {}
     for point, runs in measure_all(points):
         measured[point] = runs
