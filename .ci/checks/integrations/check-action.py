@@ -108,6 +108,14 @@ esac
     assert not any("hunter2" in text for text in posted), posted
     print("ok: keeps one comment per scenario")
 
+    (home / "comment.md").write_text("| ✗ a row of a large sweep |\n" * 5_000, encoding="utf-8")
+    done = run_step(find_step("comment"), home, usual | variables)
+    texts = [file.read_text(encoding="utf-8") for file in (home / "posted").iterdir()]
+    assert done.returncode == 0 and len(texts) == len(jobs), done.stdout
+    longest = max(texts, key=len)
+    assert 50_000 < len(longest) <= 65_536 and "<!-- rumormill" in longest, len(longest)
+    print("ok: shortens a comment to GitHub's limit")
+
 
 def library(home):
     source = ROOT / "examples/library/heartbeat.py"

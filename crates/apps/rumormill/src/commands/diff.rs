@@ -67,7 +67,7 @@ Exit codes:
   0  No regression
   1  Regression, missing metric or row, or failed threshold
   2  Invalid input
-  3  OLD is invalid, or NEW is for a reason that doesn't lie with its nodes
+  3  A result is invalid. If NEW's own nodes are to blame, that is a regression instead
   4  Too few runs, a threshold that can't be judged, or another cluster, network, workload or sweep";
 
 #[derive(Debug, Args)]
