@@ -12,6 +12,7 @@ import argparse
 import asyncio
 import io
 import itertools
+import logging
 import signal
 import socket
 import sys
@@ -26,17 +27,19 @@ from aioquic.asyncio import QuicConnectionProtocol
 from aioquic.quic import events
 from aioquic.quic.configuration import QuicConfiguration
 from aioquic.quic.connection import QuicConnection
+from aioquic.tls import AlertBadCertificate, AlertCertificateExpired
 from cryptography import x509
+from cryptography.exceptions import InvalidSignature
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from cryptography.hazmat.primitives.hashes import SHA256
 from cryptography.hazmat.primitives.kdf.hkdf import HKDF
-from cryptography.hazmat.primitives.serialization import Encoding
 from cryptography.x509.oid import ExtendedKeyUsageOID
 
 PING, ACK, PING_REQUEST, UPDATES, HELLO, MEMBERS = range(6)
 DELTA, NACK, IWANT, PRUNE, WAVE, FLOW_ACK_REQUEST, FLOW_ACK = 8, 12, 14, 18, 21, 23, 24
 ALIVE, SUSPECT, DEAD, LEFT = range(4)  # The low two bits of a state
 ANSWER, JOINING = 1, 2  # HELLO flags
+TLS_ALERTS = range(0x100, 0x200)  # QUIC's CRYPTO_ERROR codes
 U32, U64 = 2**32 - 1, 2**64 - 1
 
 
@@ -150,15 +153,33 @@ def quic_configuration(node, secret):
     ca = issue(ca_name, ca_key, x509.BasicConstraints(ca=True, path_length=None))
     names = x509.SubjectAlternativeName([x509.DNSName(f"{identity(node).hex()}.rumormill")])
     usage = x509.ExtendedKeyUsage([ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH])
-    # Without a server_name, aioquic verifies the chain but skips the host name check.
+
+    # aioquic's default verifier applies web PKI rules, which the nodes' certificates don't meet. Ours runs
+    # inside the handshake, so any exception aborts the connection before either side can exchange messages.
+    # An exception in quic_event_received() would only be logged.
+    def verify(certificates, _server_name):
+        leaf = certificates[0]
+        try:
+            leaf.verify_directly_issued_by(ca)
+        except InvalidSignature, TypeError, ValueError:
+            raise AlertBadCertificate(
+                "the node's certificate was not issued by the key in --key-file"
+            ) from None
+        if not leaf.not_valid_before_utc <= datetime.now(UTC) <= leaf.not_valid_after_utc:
+            raise AlertCertificateExpired("the node's certificate has expired or is not valid yet")
+
     return QuicConfiguration(
         alpn_protocols=["rumormill/2"],
-        cadata=ca.public_bytes(Encoding.PEM),
+        certificate_verifier=verify,
         certificate=issue(f"CN=node {node}", key, names, usage),
         private_key=key,
         max_datagram_size=1200,
         idle_timeout=10,
     )
+
+
+class HandshakeError(ConnectionError):
+    """A TLS alert ended the connection, usually because one side rejected the other's certificate."""
 
 
 class Link(QuicConnectionProtocol):
@@ -178,7 +199,8 @@ class Link(QuicConnectionProtocol):
         elif isinstance(event, events.StreamDataReceived):
             self.incoming.feed_data(event.data)
         elif isinstance(event, events.ConnectionTerminated):
-            self.incoming.set_exception(ConnectionError(event.reason_phrase or f"code {event.error_code}"))
+            error = HandshakeError if event.error_code in TLS_ALERTS else ConnectionError
+            self.incoming.set_exception(error(event.reason_phrase or f"code {event.error_code}"))
 
     def send(self, kind, *fields):
         if not self.quic_connection.is_closing():
@@ -253,9 +275,10 @@ class Peer:
 
     async def stay_connected(self, node):
         """Keep a connection open so that the node can probe us. Dead nodes may come back."""
+        warned = False
         while True:
             if self.states[node] % 4 != LEFT and self.state % 4 != LEFT:
-                with suppress(OSError):
+                try:
                     async with self.dial(self.addresses[node]) as link:
                         self.links.add(link)
                         # Introduce ourselves, send our write, and ask for it back as confirmation.
@@ -265,6 +288,12 @@ class Peer:
                         link.send(IWANT, varint(0), self.name, varint(0))
                         while True:
                             self.handle(link, *await link.receive())
+                except HandshakeError as error:
+                    if not warned:
+                        print(f"Could not connect to node {node}: {error}", file=sys.stderr)
+                    warned = True
+                except OSError:
+                    pass
             await asyncio.sleep(1)
 
     def handle(self, link, kind, body):
@@ -361,6 +390,7 @@ async def main():
     if not 1 <= len(args.key) <= 256 or len(args.value) > 2**16:
         parser.error("KEY must be 1 to 256 bytes long, and VALUE at most 65536")
     secret = bytes.fromhex(args.key_file.read_text())
+    logging.getLogger("quic").setLevel(logging.ERROR)  # aioquic would warn about every failed redial.
 
     stop = asyncio.Event()
     loop = asyncio.get_running_loop()

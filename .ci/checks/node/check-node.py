@@ -3,12 +3,13 @@
 
   flood     a node endures random UDP packets, unfinished handshakes and HTTP load (needs aioquic and wrk)
   guide     the commands under "Start a cluster" in docs/guide/node.md work (needs curl)
-  peer      examples/python-peer joins and writes a value that curl reads back (needs aioquic and curl)
+  peer      examples/python-peer joins, writes a value and rejects a wrong key (needs aioquic and curl)
 
 RUMORMILL names the program [target/release/rumormill]. Exits with code 1 if the check fails.
 """
 
 import argparse
+import asyncio
 import collections
 import concurrent.futures
 import contextlib
@@ -17,6 +18,7 @@ import itertools
 import os
 import random
 import re
+import runpy
 import shlex
 import shutil
 import signal
@@ -32,6 +34,7 @@ from node_process import PROGRAM, ROOT, Cluster, Failure, require
 # Each run has its own loopback address, so concurrent runs can't take the port of a node that is down.
 HOST = socket.inet_ntoa((0x7F40_0000 + os.getpid()).to_bytes(4))
 ADDRESSES = (f"{HOST}:{port}" for port in itertools.count(17_000))
+PEER = ROOT / "examples/python-peer/peer.py"
 
 # Each holds a slot for 3 s, so this is more than twice what it takes to fill all 256.
 HANDSHAKES_PER_SECOND = 200
@@ -170,10 +173,51 @@ def peer():
         cluster.wait_for_members()
 
         options = ["--id", "9", "--key-file", cluster.home / "cluster.key", "--join", seed.address]
-        with background([sys.executable, ROOT / "examples/python-peer/peer.py", *options, "color", "green"]):
+        with background([sys.executable, PEER, *options, "color", "green"]):
             cluster.wait_for("the peer to join", lambda: 9 in reader.alive())
             run_curl(f"curl {reader.http}/kv/9/color # green", cluster.home)
-    log("ok: the Python peer joined and wrote a value")
+
+        asyncio.run(wrong_key(cluster, seed))
+        require(10 not in seed.alive(), "the peer joined with a wrong key")
+    log("ok: the Python peer joined, wrote a value and rejected a wrong key")
+
+
+async def wrong_key(cluster, seed):
+    """A real node rejects the peer too, so a mock that accepts any client tests the peer's own verifier."""
+    from aioquic.asyncio import QuicConnectionProtocol, serve
+    from aioquic.quic.events import StreamDataReceived
+
+    secret = os.urandom(32)
+    other_key = cluster.home / "other.key"
+    other_key.write_text(secret.hex())
+
+    async def join(address, key_file):
+        options = ["--id", "10", "--key-file", key_file, "--join", address, "color", "red"]
+        command = [sys.executable, PEER, *options]
+        with background(command, stderr=subprocess.PIPE, text=True) as process:
+            return (await asyncio.to_thread(process.communicate, timeout=60))[1], process.returncode
+
+    async def require_rejection(address, key_file):
+        errors, code = await join(address, key_file)
+        require(not received, "the peer sent data to a node whose certificate is from another key")
+        is_clear = "not issued by the key in --key-file" in errors and "Traceback" not in errors
+        require(code == 1 and is_clear, f"with a wrong key, the peer exited with code {code}: {errors}")
+
+    class Mock(QuicConnectionProtocol):
+        def quic_event_received(self, event):
+            if isinstance(event, StreamDataReceived):
+                received.append(event.data)
+                self.close()
+
+    received = []
+    configuration = runpy.run_path(PEER)["quic_configuration"](1, secret)
+    configuration.is_client, configuration.certificate_verifier = False, None
+    async with await serve(HOST, 0, configuration=configuration, create_protocol=Mock) as mock:
+        address = f"{HOST}:{mock.get_extra_info('sockname')[1]}"
+        await require_rejection(address, cluster.home / "cluster.key")
+        await require_rejection(seed.address, other_key)
+        await join(address, other_key)
+        require(received, "the mock received nothing even with its own key, so it proves nothing")
 
 
 def run_curl(line, home):
