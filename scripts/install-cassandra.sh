@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Downloads the jars of Apache Cassandra from Maven Central, for `--program cassandra`. They take 70 MB. Needs
-# Maven, and Java 17.
+# Maven, on any Java. Cassandra itself runs only on Java 11 or 17, which you select with JAVA_HOME.
 #
 #   scripts/install-cassandra.sh [VERSION]
 #
