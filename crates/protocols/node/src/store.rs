@@ -155,13 +155,19 @@ impl NodeStore {
         let last_marker = writer_entries.iter().rfind(|entry| is_compaction(entry));
 
         for (entry, new) in writer_entries.iter().zip(new) {
-            if entry.dot.counter <= version || !log.replace(&entry.key) && log.len() >= MAX_KEYS {
+            if entry.dot.counter <= version {
                 continue;
             }
 
+            log.replace(&entry.key);
             log.push(self.intern_write(entry));
             if last_marker.is_some_and(|marker| marker.dot == entry.dot) {
                 log.change(compaction::apply_markers);
+            }
+            // This comes last, because a marker can make room for itself.
+            if log.len() > MAX_KEYS {
+                log.replace(&entry.key);
+                continue;
             }
             version = entry.dot.counter;
             *new = true;

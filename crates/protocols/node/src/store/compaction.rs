@@ -53,9 +53,13 @@ pub(crate) fn is_compaction(entry: &Entry) -> bool {
 /// limit.
 pub(super) fn value<'a>(kept: impl Iterator<Item = &'a Entry>) -> Option<Value> {
     let listed = kept.filter(|entry| !is_multi_writer(&entry.key) && !is_compaction(entry));
-    let mut hashes: Vec<KeyHash> = listed.map(|entry| key_hash(&entry.key)).collect();
+    let mut hashes: Vec<KeyHash> =
+        listed.take(MAX_LISTED_KEYS + 1).map(|entry| key_hash(&entry.key)).collect();
+    if hashes.len() > MAX_LISTED_KEYS {
+        return None;
+    }
     hashes.sort_unstable();
-    (hashes.len() <= MAX_LISTED_KEYS).then(|| hashes.as_flattened().into())
+    Some(hashes.as_flattened().into())
 }
 
 /// Drops the entries of a log that its markers cover but don't list.

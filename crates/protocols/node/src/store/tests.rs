@@ -103,6 +103,25 @@ fn a_later_write_of_a_key_replaces_the_earlier() {
 }
 
 #[test]
+fn a_full_log_takes_overwrites_without_a_copy_and_can_be_compacted() {
+    let writer = NodeId(0);
+    let mut store = NodeStore::default();
+    store
+        .apply(&Vec::from_iter((1..=MAX_KEYS as u64).map(|counter| entry(0, counter, &counter.to_string()))));
+    put(&mut store, 0, "1");
+    let before = store.state.changed_log(writer).cloned();
+    store.delete(writer, 0, "2".into()).expect("the key has its place");
+    assert!(store.state.changed_log(writer).is_some_and(|log| log.follows(before.as_ref())));
+    assert_eq!(store.write(writer, 0, "new".into(), Arc::from([9])), None);
+
+    store
+        .compact(writer, 0, Scope::AllGenerations, |entry| &*entry.key == "1")
+        .expect("the marker makes room");
+    put(&mut store, 0, "new");
+    assert_eq!(Vec::from_iter(all(&store).iter().map(|entry| &*entry.key)), ["1", "", "new"]);
+}
+
+#[test]
 fn shared_cache_deduplicates_identical_logs() {
     let shared_cache = Arc::new(StoreCache::default());
     let mut stores = [0, 1].map(|_| NodeStore::new(Some(Arc::clone(&shared_cache))));

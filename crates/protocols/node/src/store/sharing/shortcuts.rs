@@ -6,6 +6,7 @@ use rumormill_protocol::{Dot, Entry, NodeId, is_multi_writer};
 
 use super::{entry_list::WriterRun, journal::are_equal, writer_log::WriterLog};
 use crate::{
+    patch,
     store::{
         NodeStore,
         log::{MAX_KEYS, generation_of, is_extended_by},
@@ -23,8 +24,7 @@ pub(crate) const JOURNAL_FROM: usize = 128;
 impl NodeStore {
     /// Whether a batch of this many writes had better go through [`apply_shared`](Self::apply_shared) one by one.
     pub(crate) fn shares_steps(&self, writer: NodeId, writes: usize) -> bool {
-        self.shared_cache.is_some() && writes <= MAX_SHARED_STEPS
-            || (JOURNAL_FROM..=MAX_KEYS.saturating_sub(writes)).contains(&self.key_count(writer))
+        self.shared_cache.is_some() && writes <= MAX_SHARED_STEPS || self.key_count(writer) >= JOURNAL_FROM
     }
 
     /// Adopts the sender's log if the run covers all of it, it is plain, and we have nothing from its writer. Returns
@@ -75,7 +75,7 @@ impl NodeStore {
         true
     }
 
-    /// Builds the log that results from one write, unless the write isn't new.
+    /// Builds the log that results from one write, unless the write isn't new or doesn't fit.
     fn log_after(&self, write: &Entry) -> Option<Arc<WriterLog>> {
         let writer = write.dot.writer;
         if write.dot.counter <= self.version(writer) {
@@ -83,7 +83,13 @@ impl NodeStore {
         }
 
         let old = self.state.changed_log(writer);
-        let long = old.filter(|old| (JOURNAL_FROM..MAX_KEYS).contains(&old.len()));
+        let is_full = old.is_some_and(|old| old.len() >= MAX_KEYS);
+        if is_full && old?.get(&write.key).is_none() && !patch::is_patch(&write.key) {
+            return None;
+        }
+
+        // Only a copy can tell whether a patch replaces another one.
+        let long = old.filter(|old| old.len() >= JOURNAL_FROM && !(is_full && patch::is_patch(&write.key)));
         let appended = long.and_then(|old| old.appended(&self.intern_write(write))).map(Arc::new);
         let next = appended.or_else(|| self.copy_with(writer, std::slice::from_ref(write), &mut [false]))?;
         if let Some(old) = old {
