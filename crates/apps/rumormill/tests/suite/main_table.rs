@@ -155,8 +155,9 @@ fn the_table_the_threshold_and_explain_have_the_same_false_positives() {
 
     let run = "run late.toml --on sim --seed 3 --threshold false-positives<=0 --out out";
     let text = normalized_stdout(&mut command(dir.path(), run), 1);
-    assert!(text.contains("✗ 4 false positives"), "{text}");
-    assert!(text.contains("✗ false-positives<=0: 4"), "{text}");
+    let count = crate::support::result(&dir.path().join("out")).metrics.count(metric::FALSE_POSITIVES);
+    assert!(count > 0 && text.contains(&format!("✗ {count} false positive")), "{text}");
+    assert!(text.contains(&format!("✗ false-positives<=0: {count} ")), "{text}");
 }
 
 #[test]

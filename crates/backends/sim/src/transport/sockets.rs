@@ -95,6 +95,12 @@ struct TcpExchange {
     request: Option<(MessageCategory, BoxedMessage)>,
 }
 
+impl TcpExchange {
+    const fn is_probe(&self) -> bool {
+        matches!(self.request, Some((MessageCategory::Probe | MessageCategory::Indirect, _)))
+    }
+}
+
 /// Packets that arrive together, or what the sender of TCP segments learns about them.
 #[derive(Clone, Debug)]
 pub(crate) enum SocketFlight {

@@ -185,6 +185,25 @@ fn a_protocols_own_deadline_covers_the_exchange_but_not_the_dial() {
     assert_eq!(pair.seconds_for(100), Some(1.2));
 }
 
+/// With the default `tcp_syn_linear_timeouts`, Linux sends SYNs after 0, 1, 2, 3, 4, 5 and 7 s.
+#[test]
+fn an_unanswered_dial_sends_seven_syns() {
+    let impairment = Impairment { loss: 1.0, ..Impairment::default() };
+    for (node, fault) in [(0, Action::Impair { fault: 0, impairment }), (1, Action::Crash)] {
+        let mut pair = Pair::new(false, None, network(10, 0.0, None));
+        act(pair.0.as_mut(), node, fault);
+        pair.send(100);
+
+        let mut syns = Vec::new();
+        for second in 0..12 {
+            run_for(pair.0.as_mut(), if second == 0 { 0.5 } else { 1.0 });
+            // Without the first 8 B of its header, a SYN has 32 B.
+            syns.push(pair.sent_bytes() as u32 / 32);
+        }
+        assert_eq!(syns, [1, 2, 3, 4, 5, 6, 6, 7, 7, 7, 7, 7], "a fault of node {node}");
+    }
+}
+
 /// Without an acknowledgment, TCP resends one segment after each timeout (RFC 6298, section 5.4).
 #[test]
 fn a_message_that_was_lost_in_an_outage_is_sent_again_in_full() {

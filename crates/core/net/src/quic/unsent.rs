@@ -9,6 +9,9 @@ use crate::{TrafficCounters, quic::transport::DATAGRAM_BUFFER_BYTES};
 /// Size of a packet without frames: flags, connection ID, packet number and authentication tag.
 const PACKET_OVERHEAD_BYTES: usize = 1 + 8 + 1 + 16;
 
+/// What quinn charges for each datagram in its buffer, on top of the payload.
+const DATAGRAM_OVERHEAD_BYTES: usize = size_of::<bytes::Bytes>();
+
 /// Mirrors a connection's send queues. quinn doesn't report which messages went into a packet, so we assume
 /// that each one is filled in order, datagrams first.
 #[derive(Debug, Default)]
@@ -23,8 +26,11 @@ pub(crate) struct UnsentMessages {
 impl UnsentMessages {
     /// Adds a datagram, dropping the oldest on overflow as quinn does.
     pub(crate) fn push_datagram(&mut self, category: MessageCategory, bytes: usize) {
-        while self.datagram_bytes > DATAGRAM_BUFFER_BYTES {
-            self.datagram_bytes -= self.datagrams.pop_front().map_or(self.datagram_bytes, |(_, bytes)| bytes);
+        while self.datagram_bytes + bytes + (self.datagrams.len() + 1) * DATAGRAM_OVERHEAD_BYTES
+            > DATAGRAM_BUFFER_BYTES
+            && let Some((_, dropped)) = self.datagrams.pop_front()
+        {
+            self.datagram_bytes -= dropped;
         }
         self.datagram_bytes += bytes;
         self.datagrams.push_back((category, bytes));
@@ -102,7 +108,7 @@ mod tests {
         let mut traffic_counters = TrafficCounters::default();
         (0..100).for_each(|_| unsent.push_datagram(MessageCategory::Probe, 1_000));
         while unsent.count_packet(1_200, &mut traffic_counters) > 0 {}
-        // Old datagrams are only dropped once more than 16 KiB are queued, just before the next is added.
-        assert_eq!(traffic_counters.compressed[MessageCategory::Probe.index()], 17_000);
+        // 16 KiB hold 15 datagrams with quinn's 32 B for each.
+        assert_eq!(traffic_counters.compressed[MessageCategory::Probe.index()], 15_000);
     }
 }

@@ -36,9 +36,10 @@ impl SocketNode {
             FlightContent::Syn(connection_id) if self.stays_connected => {
                 Some(self.open.get(&to)?.dial == Some(*connection_id))
             }
-            FlightContent::Syn(connection_id) | FlightContent::Request(connection_id, _) => {
-                Some(self.dialed.contains_key(connection_id))
+            FlightContent::Syn(connection_id) => {
+                Some(self.dialed.get(connection_id).is_some_and(|exchange| exchange.request.is_some()))
             }
+            FlightContent::Request(connection_id, _) => Some(self.dialed.contains_key(connection_id)),
             _ => None,
         }
     }

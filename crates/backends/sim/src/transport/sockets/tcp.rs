@@ -25,6 +25,8 @@ pub(crate) const CLOSE_ACCEPTOR: u32 = 2;
 
 /// The first retransmission timeout in a handshake (RFC 6298).
 const HANDSHAKE_RETRANSMISSION: Duration = Duration::from_secs(1);
+/// How many SYNs are retransmitted before the timeout starts to grow (`tcp_syn_linear_timeouts`, since Linux 6.5).
+pub(crate) const LINEAR_SYN_TIMEOUTS: u32 = 4;
 /// Minimum margin between the RTT and the retransmission timeout on Linux.
 const RETRANSMISSION_MARGIN: Duration = Duration::from_millis(200);
 /// Maximum retransmission timeout (`TCP_RTO_MAX`).

@@ -8,7 +8,7 @@ use std::time::Duration;
 use rumormill_net::{PacketOutcome, PacketProtocol};
 use rumormill_protocol::{MessageCategory, MessageSizes, NodeId, Time};
 
-use super::{FlightContent, STALL_TIMEOUT, SocketFlight, SocketNode};
+use super::{FlightContent, STALL_TIMEOUT, SocketFlight, SocketNode, TcpExchange};
 use crate::{
     host::Outbox,
     packet::{Departure, FlightSize, SEGMENT_OVERHEAD_BYTES},
@@ -135,8 +135,10 @@ impl SocketNode {
         if matches!(transfer.content, FlightContent::Message(..)) && transfer.window.has_seen_loss() {
             self.windows.insert(to, transfer.window);
         }
-        // The host may be down, so a lasting connection sends its SYN until the dial has completed.
-        if self.stays_connected && matches!(transfer.content, FlightContent::Syn(_)) {
+        // The host may be down, so a SYN is sent until the dial has completed. A probe is over before that.
+        if let FlightContent::Syn(connection_id) = &transfer.content
+            && !self.dialed.get(connection_id).is_some_and(TcpExchange::is_probe)
+        {
             self.retransmit(now, transfer.clone());
         }
 
@@ -192,7 +194,13 @@ impl SocketNode {
         }
         let segments = transfer.in_flight.packets;
         let is_handshake = matches!(transfer.content, FlightContent::Syn(_) | FlightContent::SynAck(..));
-        let wait = self.timeouts(transfer.to).retransmit_delay(is_handshake, segments, transfer.tries);
+        let linear =
+            if matches!(transfer.content, FlightContent::Syn(_)) { tcp::LINEAR_SYN_TIMEOUTS } else { 0 };
+        let wait = self.timeouts(transfer.to).retransmit_delay(
+            is_handshake,
+            segments,
+            transfer.tries.saturating_sub(linear),
+        );
 
         transfer.mark_lost(segments);
         transfer.window.collapse(now);
