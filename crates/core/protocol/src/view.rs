@@ -106,11 +106,14 @@ pub enum Counter {
     SyncsSent,
     /// Periodic syncs skipped because the links to reachable peers were still busy.
     SyncsSkipped,
+    /// Transfers of a state that is larger than the modeled implementation accepts.
+    OversizedStates,
 }
 
 impl Counter {
     /// All counters, in declaration order.
-    pub const ALL: [Self; 3] = [Self::WritesReceived, Self::SyncsSent, Self::SyncsSkipped];
+    pub const ALL: [Self; 4] =
+        [Self::WritesReceived, Self::SyncsSent, Self::SyncsSkipped, Self::OversizedStates];
 }
 
 /// Statistics on one node's broadcast queues.

@@ -41,6 +41,7 @@ const RULES: &[Rule] = &[
     transport::full_cpu,
     machine::refused_packets,
     transport::oversized_datagrams,
+    transport::oversized_state,
     transport::backlog,
     agreement::no_leader,
     agreement::two_leaders,

@@ -87,6 +87,7 @@ pub struct Memberlist {
     written: u64,
     /// Number of writes received, including duplicates.
     writes_received: u64,
+    oversized_states: u64,
     table: MemberlistTable,
     suspicions: BTreeMap<NodeId, Suspicion>,
     suspicion_deadlines: Deadlines,
@@ -172,6 +173,7 @@ impl Protocol for Memberlist {
             warm: None,
             written: generation_base_counter(start.generation),
             writes_received: 0,
+            oversized_states: 0,
             table: MemberlistTable::default(),
             suspicions: BTreeMap::new(),
             suspicion_deadlines: Deadlines::default(),
@@ -461,6 +463,7 @@ impl View for Memberlist {
     fn counter(&self, counter: Counter) -> u64 {
         match counter {
             Counter::WritesReceived => self.writes_received,
+            Counter::OversizedStates => self.oversized_states,
             _ => 0,
         }
     }

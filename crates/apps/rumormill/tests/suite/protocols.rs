@@ -335,3 +335,18 @@ fn membership_updates_that_delay_writes_cause_a_warning() {
     let warning = backlog_warning("network.loss=0.3");
     assert!(warning.contains("because membership updates"), "{warning}");
 }
+
+/// memberlist refuses over 20 MiB of state (`maxPushStateBytes` in net.go). Three nodes have 18 or 24 MB of values.
+#[test]
+fn a_state_that_memberlist_would_refuse_makes_the_run_invalid() {
+    for (keys, code) in [(6_000, 0), (8_000, 3)] {
+        let dir = tempfile::tempdir().expect("a temporary directory");
+        let arguments = format!(
+            "run --on sim --protocol memberlist --nodes 3 --duration 30s --rate 1 --value-size 1000 --out out \
+             --set cluster.keys_per_node={keys} --set cluster.age=7d --set phases.crash_round=false"
+        );
+        let output = support::output(dir.path(), &arguments);
+        assert_eq!(output.status.code(), Some(code), "{output:?}");
+        assert_eq!(support::result(&dir.path().join("out")).warns("oversized-state"), code == 3);
+    }
+}

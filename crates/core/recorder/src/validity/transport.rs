@@ -1,10 +1,10 @@
 //! Rules about links, queues, connections and simulated CPUs.
 
 use rumormill_net::TrafficCounters;
-use rumormill_protocol::{NodeId, idle_connections};
+use rumormill_protocol::{Counter, NodeId, idle_connections};
 use rumormill_results::{
     Metric, Problem, QueueDepths, Run,
-    Severity::Warning,
+    Severity::{Invalid, Warning},
     TransportCounts, code, metric, problem_if, raise, try_warm_up,
     units::{bytes, count, duration_us, percent, pluralize},
 };
@@ -111,6 +111,19 @@ pub(super) fn oversized_datagrams(Facts { run, end, .. }: &Facts<'_>) -> Option<
         "{} datagrams exceeded UDP's limit of 65,507 B and were dropped, as they would be on a real \
          network. Send smaller datagrams or use TCP with `request`.",
         count(datagrams)
+    )
+}
+
+pub(super) fn oversized_state(Facts { end, .. }: &Facts<'_>) -> Option<Problem> {
+    let nodes = end.traffic.after.snapshot.nodes.iter();
+    let transfers: u64 = nodes.map(|node| node.traffic_counters.counter(Counter::OversizedStates)).sum();
+    problem_if!(
+        transfers > 0,
+        Invalid,
+        "oversized-state",
+        "The state exceeded 20 MiB in {}. memberlist has refused that since 0.6.0, so a real cluster could neither \
+         sync nor add nodes. Use fewer or smaller values.",
+        pluralize(transfers, "push/pull message", "push/pull messages")
     )
 }
 

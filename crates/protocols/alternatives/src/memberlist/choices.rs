@@ -26,9 +26,9 @@ choices! {
     /// How a node chooses random members.
     pub enum MemberSelection {
         /// Up to three random draws per member, which can miss members in a small cluster. Used by
-        /// memberlist up to 0.5.4, and by Consul, Serf and Nomad.
+        /// memberlist up to 0.5.4.
         Random = "random",
-        /// Considers every member in a small cluster. Used by memberlist 0.6.0.
+        /// Considers every member in a small cluster. Used since memberlist 0.6.0, and by Serf 0.11.
         Exhaustive = "exhaustive",
     }
 }

@@ -203,7 +203,9 @@ impl Memberlist {
         let user = if self.config.serf {
             UserState::Serf(self.serf.state())
         } else {
-            UserState::Application(self.user_messages.state())
+            let values = self.user_messages.state();
+            self.oversized_states += u64::from(values.is_oversized());
+            UserState::Application(values)
         };
         let state = PushPull { joins, members: self.table.list(), user };
         self.send(

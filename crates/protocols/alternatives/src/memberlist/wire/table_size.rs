@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use parking_lot::Mutex;
 use rumormill_protocol::{MessageSizes, length, seeded_rng};
 
-use super::{Encoding, PushPull, UserState, lzw};
+use super::{Encoding, LatestValues, PushPull, UserState, lzw};
 use crate::memberlist::{choices::Tags, member::ListedMember, table::MemberlistTable};
 
 /// Sample size in members. Longer tags need fewer.
@@ -30,6 +30,20 @@ const MAX_TYPICAL_MEMBERS: usize = 2_048;
 
 /// The most values of an application that are compressed for one push/pull.
 const SAMPLE_VALUES: usize = 4_096;
+
+/// memberlist refuses a larger application state since 0.6.0 (`maxPushStateBytes` in net.go).
+const MAX_STATE_BYTES: usize = 20 << 20;
+/// Each value has arrived in a packet of this size.
+const MAX_VALUE_BYTES: usize = 1_400;
+
+impl LatestValues {
+    /// Whether memberlist would refuse this state. Its size is extrapolated as in [`estimate`].
+    pub(crate) fn is_oversized(&self) -> bool {
+        self.key_count() > MAX_STATE_BYTES / MAX_VALUE_BYTES
+            && length(|out| self.put_first(SAMPLE_VALUES, out)) * self.key_count() / SAMPLE_VALUES
+                > MAX_STATE_BYTES
+    }
+}
 
 /// The sizes of a push/pull before and after compression, or `None` if it is small enough to compress in full.
 pub(super) fn estimate(state: &PushPull, encoding: Encoding) -> Option<MessageSizes> {
