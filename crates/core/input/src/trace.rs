@@ -20,6 +20,7 @@ use ring::digest::{Context, SHA256};
 use rumormill_protocol::{Error, format_count};
 use rumormill_scenario::{MembershipChange, Trace, TraceWindow, limits::MAX_NODES, shortened};
 use rumormill_text::decode;
+use unicode_normalization::UnicodeNormalization;
 
 use self::{
     clock::Clock,
@@ -62,6 +63,8 @@ struct Recording {
     last_event_at: Duration,
     /// The crashes, leaves and joins that were left out, because they repeat their node's previous one.
     repeats: u64,
+    /// The names of the other columns.
+    ignored: Vec<String>,
 }
 
 /// Reads JSON Lines or CSV, and keeps what the `window` needs. Memory grows with the number of nodes and keys, but
@@ -85,24 +88,31 @@ fn read(file: impl Read, window: TraceWindow) -> Result<Trace, Error> {
 fn parse(file: impl Read) -> Result<Recording, Error> {
     let mut clock = Clock::default();
     let mut spool = Spool::new()?;
-    let mut last_changes = HashMap::<String, MembershipChange>::new();
+    // The spelling and the last membership change of each name, by its normal form.
+    let mut nodes = HashMap::<String, (String, Option<MembershipChange>)>::new();
     let mut has_writes = false;
     let mut last_event_at = Duration::ZERO;
     let mut repeats = 0;
 
-    rows::read(decode(decompress(file)?), &mut |row, line| {
+    let ignored = rows::read(decode(decompress(file)?), &mut |row, line| {
         let event = Event::parse(row, line, &mut clock)?;
+        let normal_form = event.node.nfkc().flat_map(char::to_lowercase).collect();
+        let (spelling, last_change) = nodes.entry(normal_form).or_insert_with(|| (event.node.clone(), None));
+        if *spelling != event.node {
+            let [one, other] = [&event.node, spelling].map(|name| name.escape_default());
+            let problem = format!("nodes \"{one}\" and \"{other}\" differ only in case or Unicode form");
+            return Err(Error::input(problem).hint("spell them alike, or give one of them another name"));
+        }
         match event.operation {
             // A poller reports a node's state again and again.
-            Operation::Membership(change)
-                if last_changes.insert(event.node.clone(), change) == Some(change) =>
-            {
+            Operation::Membership(change) if last_change.replace(change) == Some(change) => {
                 repeats += 1;
                 return Ok(());
             }
-            Operation::Membership(_) => check_limit(last_changes.len(), MAX_NODES, "nodes")?,
+            Operation::Membership(_) => {}
             Operation::Write(..) => has_writes |= event.at.is_some(),
         }
+        check_limit(nodes.len(), MAX_NODES, "nodes")?;
         last_event_at = event.at.unwrap_or_default();
         Ok(spool.push(&event)?)
     })?;
@@ -116,5 +126,5 @@ fn parse(file: impl Read) -> Result<Recording, Error> {
         .is_none();
     let origin = if has_writes { clock.first_offset() } else { Duration::ZERO };
     let is_workload = has_snapshot || has_writes;
-    Ok(Recording { events, is_workload, has_snapshot, has_writes, origin, last_event_at, repeats })
+    Ok(Recording { events, is_workload, has_snapshot, has_writes, origin, last_event_at, repeats, ignored })
 }

@@ -38,6 +38,25 @@ impl Dialect {
         name.is_empty() || name == "index" || name.starts_with("unnamed: ")
     }
 
+    /// Whether a quoted cell of a row goes on after its closing quote, which the parser would accept.
+    pub(crate) fn has_text_after_quote(self, source: &[u8]) -> bool {
+        let separator = char::from(self.separator);
+        let source = String::from_utf8_lossy(source);
+        let mut cell = source.trim_start_matches('\n');
+        loop {
+            let mut rest = cell;
+            // A doubled quote closes the cell and opens it again.
+            while let Some((_, after)) = rest.strip_prefix('"').and_then(|inside| inside.split_once('"')) {
+                rest = after;
+            }
+            let Some((text, next)) = rest.split_once([separator, '\n']) else { return false };
+            if cell.starts_with('"') && !text.trim().is_empty() {
+                return true;
+            }
+            cell = next;
+        }
+    }
+
     /// Returns `None` for an empty row, and for the rule below a Markdown header.
     pub(crate) fn row(self, record: &StringRecord, line: u64) -> Result<Option<Row>, Error> {
         if record.len() > MAX_COLUMNS {

@@ -21,56 +21,70 @@ const MAX_TITLE_ROWS: usize = 100;
 pub(crate) struct Header<H> {
     pub(crate) parsed: H,
     pub(crate) dialect: Dialect,
+    /// The last line above the rows.
     pub(crate) line: u64,
 }
 
-/// Consumes the lines up to the first one that `parse` accepts. If there is none, the error is that of the widest
-/// row. Returns `None` if there are no rows at all.
+/// Consumes the lines up to the first one that `parse` accepts, which may be a comment if no header follows it. If there
+/// is none, the error is that of the widest row. Returns `None` if there are no rows at all.
 pub(crate) fn find<H>(
-    text: &mut BufReader<Lines<impl Read>>,
+    lines: &mut Lines<impl Read>,
     parse: impl Fn(&Row) -> Result<H, Error>,
 ) -> Result<Option<Header<H>>, Error> {
+    let mut text = BufReader::new(lines);
     let mut widest: Option<(usize, Error)> = None;
+    let mut commented: Option<Header<H>> = None;
     let mut titles = 0;
     for line in 1.. {
         let at_line = |error: Error| error.context(format!("line {line}"));
-        let Some(content) = read_line(text).map_err(at_line)? else { break };
+        let Some(whole) = read_line(&mut text).map_err(at_line)? else { break };
+        let comment = whole.trim_start().strip_prefix('#');
+        let content = comment.unwrap_or(&whole);
         let is_blank = content.chars().all(|letter| letter.is_whitespace() || ",;|\"".contains(letter));
-        if is_blank || content.trim_start().starts_with('#') {
-            continue;
-        }
 
         let mut has_data = false;
-        let is_possible = |separator: &u8| *separator == b',' || content.as_bytes().contains(separator);
+        let is_possible =
+            |separator: &u8| !is_blank && (*separator == b',' || content.as_bytes().contains(separator));
         for separator in SEPARATORS.into_iter().filter(is_possible) {
-            let (width, error) = match split(&content, separator, line) {
+            let (width, error) = match split(content, separator, line) {
                 Ok(None) => continue,
                 Err(error) => (0, at_line(error)),
                 Ok(Some((dialect, row))) => {
                     let width = row.cells.iter().filter(|cell| !cell.is_empty()).count();
                     has_data |= is_data(&row, width);
-                    match parse(&row) {
-                        Ok(parsed) => return Ok(Some(Header { parsed, dialect, line })),
+                    match parse(&row).map(|parsed| Header { parsed, dialect, line }) {
+                        Ok(header) if comment.is_some() => {
+                            commented = Some(header);
+                            break;
+                        }
+                        Ok(header) => {
+                            text.get_mut().pending.drain(..whole.len());
+                            return Ok(Some(header));
+                        }
                         Err(error) => (width + dialect.unnamed_columns.min(1), error),
                     }
                 }
             };
-            if widest.as_ref().is_none_or(|(widest, _)| width > *widest) {
+            if comment.is_none() && widest.as_ref().is_none_or(|(widest, _)| width > *widest) {
                 widest = Some((width, error));
             }
         }
 
-        titles += 1;
-        if has_data || titles > MAX_TITLE_ROWS {
-            break;
+        if comment.is_none() && !is_blank {
+            titles += 1;
+            if let Some(header) = commented {
+                return Ok(Some(Header { line: line - 1, ..header }));
+            } else if has_data || titles > MAX_TITLE_ROWS {
+                break;
+            }
         }
+        text.get_mut().pending.drain(..whole.len());
     }
     widest.map_or(Ok(None), |(_, error)| Err(error))
 }
 
-fn read_line(text: &mut BufReader<Lines<impl Read>>) -> Result<Option<String>, Error> {
+fn read_line(text: &mut impl BufRead) -> Result<Option<String>, Error> {
     let mut line = Vec::new();
-    text.get_mut().row_bytes = 0;
     text.read_until(b'\n', &mut line).map_err(unreadable)?;
 
     let line = String::from_utf8(line).ok().filter(|line| !line.contains('\0')).ok_or_else(not_utf8)?;

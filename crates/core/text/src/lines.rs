@@ -1,6 +1,9 @@
-//! Prepares a stream for the CSV parser, which has no limits and accepts an unclosed quote.
+//! Prepares a stream for the CSV parser, which has no limits and accepts misplaced quotes.
 
-use std::io::{self, Chain, Read};
+use std::{
+    collections::VecDeque,
+    io::{self, Chain, Read},
+};
 
 /// The maximum size of a row. It leaves room for escaping the largest value.
 pub const MAX_ROW_BYTES: usize = 32 << 20;
@@ -9,15 +12,20 @@ pub const MAX_ROW_BYTES: usize = 32 << 20;
 pub(crate) struct Lines<R> {
     text: Chain<R, &'static [u8]>,
     follows_return: bool,
-    /// The bytes read since the caller reset this, which may include a buffer's worth of later rows.
-    pub(crate) row_bytes: usize,
+    /// What was read from the start of the current row on. The caller removes the rows that it has finished.
+    pub(crate) pending: VecDeque<u8>,
     /// Whether the caller has asked for more than the last line.
     pub(crate) is_past_end: bool,
 }
 
 impl<R: Read> Lines<R> {
     pub(crate) fn new(text: R) -> Self {
-        Self { text: text.chain(&b"\n"[..]), follows_return: false, row_bytes: 0, is_past_end: false }
+        Self {
+            text: text.chain(&b"\n"[..]),
+            follows_return: false,
+            pending: VecDeque::new(),
+            is_past_end: false,
+        }
     }
 
     /// Replaces `\r\n` and `\r`, and returns the new length.
@@ -39,7 +47,7 @@ impl<R: Read> Lines<R> {
 
 impl<R: Read> Read for Lines<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        if self.row_bytes > MAX_ROW_BYTES {
+        if self.pending.len() > MAX_ROW_BYTES {
             let problem = format!(
                 "the row is longer than the limit of {} MiB, or has an unclosed quote",
                 MAX_ROW_BYTES >> 20
@@ -51,7 +59,7 @@ impl<R: Read> Read for Lines<R> {
             let read = self.text.read(buffer)?;
             let length = self.normalize(&mut buffer[..read]);
             if length > 0 || read == 0 {
-                self.row_bytes += length;
+                self.pending.extend(&buffer[..length]);
                 self.is_past_end = read == 0;
                 return Ok(length);
             }

@@ -2,10 +2,11 @@
 
 use std::{
     borrow::Cow,
-    io::{BufReader, Read},
+    collections::VecDeque,
+    io::{Chain, Read},
 };
 
-use csv::{Reader, StringRecord};
+use csv::{ByteRecord, Reader, StringRecord};
 use rumormill_protocol::Error;
 
 use crate::{
@@ -21,8 +22,7 @@ use crate::{
 /// Cells may be separated by commas, semicolons, tabs or bars, and lines may have any ending. Titles above the
 /// header, empty rows, spaces around cells and an index column without a name are skipped.
 pub struct Table<R> {
-    reader: Reader<BufReader<Lines<R>>>,
-    record: StringRecord,
+    reader: Reader<Chain<VecDeque<u8>, Lines<R>>>,
     dialect: Dialect,
     decimals: Decimals,
     header_line: u64,
@@ -40,14 +40,13 @@ impl<R: Read> Table<R> {
         text: R,
         parse_header: impl Fn(&Row) -> Result<H, Error>,
     ) -> Result<Option<(H, Self)>, Error> {
-        let mut text = BufReader::new(Lines::new(text));
+        let mut text = Lines::new(text);
         let Some(Header { parsed, dialect, line }) = header::find(&mut text, parse_header)? else {
             return Ok(None);
         };
 
         let table = Self {
-            reader: dialect.reader(text),
-            record: StringRecord::new(),
+            reader: dialect.reader(text.pending.clone().chain(text)),
             dialect,
             decimals: Decimals::new(dialect.separator),
             header_line: line,
@@ -62,17 +61,15 @@ impl<R: Read> Table<R> {
     /// If the row is unreadable or malformed. The error names its line. At the end, also if the decimal mark may
     /// be a thousands separator.
     pub fn read(&mut self) -> Result<Option<Row>, Error> {
-        while let Some(line) = self.read_record()? {
-            let is_comment = self.record[0].trim_start().starts_with('#')
-                && (self.has_comments || self.record.iter().skip(1).all(str::is_empty));
+        while let Some((line, record)) = self.read_record()? {
+            let is_comment = record[0].trim_start().starts_with('#')
+                && (self.has_comments || record.iter().skip(1).all(str::is_empty));
             if is_comment {
                 continue;
             }
 
-            let row = self
-                .dialect
-                .row(&self.record, line)
-                .map_err(|error| error.context(format!("line {line}")))?;
+            let row =
+                self.dialect.row(&record, line).map_err(|error| error.context(format!("line {line}")))?;
             if row.is_some() {
                 return Ok(row);
             }
@@ -88,29 +85,29 @@ impl<R: Read> Table<R> {
         self.decimals.with_point(cell)
     }
 
-    /// Returns the line on which the record starts, or `None` at the end.
-    fn read_record(&mut self) -> Result<Option<u64>, Error> {
-        let next_line = self.header_line + self.reader.position().line();
-        let mut record = std::mem::take(&mut self.record).into_byte_record();
-        self.reader.get_mut().get_mut().row_bytes = 0;
+    /// Returns the next record with the line on which it starts, or `None` at the end.
+    fn read_record(&mut self) -> Result<Option<(u64, StringRecord)>, Error> {
+        let start = self.reader.position().clone();
+        let next_line = self.header_line + start.line();
+        let mut record = ByteRecord::with_capacity(256, 8);
         let has_record = self.reader.read_byte_record(&mut record);
         if !has_record.map_err(|error| unreadable(error).context(format!("line {next_line}")))? {
             return Ok(None);
         }
 
-        // The parser skips empty lines, so count back from the end of the record.
-        let is_unclosed = self.reader.get_ref().get_ref().is_past_end;
-        let inner_breaks = record.as_slice().iter().filter(|byte| **byte == b'\n').count() as u64;
-        let line = self.header_line + self.reader.position().line() - inner_breaks - u64::from(!is_unclosed);
+        let length = (self.reader.position().byte() - start.byte()) as usize;
+        let (_, lines) = self.reader.get_mut().get_mut();
+        let source = Vec::from_iter(lines.pending.drain(..length));
+        // The parser skips empty lines.
+        let line = next_line + source.iter().take_while(|byte| **byte == b'\n').count() as u64;
 
         let at_line = |error: Error| error.context(format!("line {line}"));
-        if is_unclosed {
-            return Err(at_line(
-                Error::input("unclosed quote").hint("quote the cell, and double each quote inside it"),
-            ));
+        if lines.is_past_end || source.contains(&b'"') && self.dialect.has_text_after_quote(&source) {
+            let problem = if lines.is_past_end { "unclosed quote" } else { "text follows a closing quote" };
+            let hint = r#"quote the whole cell, and double each quote inside it: "" instead of " or \""#;
+            return Err(at_line(Error::input(problem).hint(hint)));
         }
-        self.record = StringRecord::from_byte_record(record).map_err(|_| at_line(not_utf8()))?;
-        Ok(Some(line))
+        Ok(Some((line, StringRecord::from_byte_record(record).map_err(|_| at_line(not_utf8()))?)))
     }
 }
 

@@ -87,3 +87,16 @@ fn the_python_helper_reports_the_settings_that_it_never_read() {
     let compared = run("compare --protocol rumormill --set node.fanout=2");
     assert!(compared.status.success() && !String::from_utf8_lossy(&compared.stdout).contains("never read"));
 }
+
+#[test]
+fn the_conditions_list_the_ignored_columns_of_a_trace() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    fs::write(dir.path().join("a.csv"), "time,node,key,bytes,region\n0,a,k,10,eu\n2,b,k,10,us\n")
+        .expect("writable");
+    let printed = output(dir.path(), "run --on sim --trace a.csv --out out").stdout;
+    assert!(String::from_utf8_lossy(&printed).contains("\"region\""));
+    assert_eq!(
+        result(&dir.path().join("out")).conditions.trace.expect("a trace").ignored_columns,
+        ["region"]
+    );
+}

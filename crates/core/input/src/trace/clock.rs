@@ -133,6 +133,13 @@ impl Clock {
                     "expected hours, minutes and seconds; spreadsheets omit some by default",
                 ));
             }
+            Err(_) if text.contains('[') && timestamp(text).is_none() => {
+                return Err(invalid(
+                    "time",
+                    text,
+                    "a zone's name needs its offset, as in 12:00:00+01:00[Europe/Berlin]",
+                ));
+            }
             Err(_) if text.contains(':') => timestamp(text)
                 .map(|time| (Kind::Timestamp, time))
                 .or_else(|| Some((Kind::TimeOfDay, time_of_day(text)?))),
@@ -157,7 +164,7 @@ fn has_seconds(text: &str) -> bool {
 fn timestamp(text: &str) -> Option<Duration> {
     let mut text =
         Cow::from(["UTC", "GMT"].iter().find_map(|zone| text.strip_suffix(zone)).unwrap_or(text).trim_end());
-    if text.contains('/') {
+    if text.get(4..5) == Some("/") {
         text = text.replacen('/', "-", 2).into();
     }
     if let Some((time, offset)) =
@@ -168,7 +175,8 @@ fn timestamp(text: &str) -> Option<Duration> {
 
     let parse = |text: &str| Pieces::parse(text).ok().map(Pieces::into_owned);
     let pieces = parse(&text).or_else(|| parse(&padded(&text)))?;
-    let offset = pieces.to_numeric_offset().unwrap_or(Offset::UTC);
+    let offset =
+        pieces.to_numeric_offset().or(pieces.time_zone_annotation().is_none().then_some(Offset::UTC))?;
     offset.to_timestamp(pieces.date().to_datetime(pieces.time()?)).ok()?.as_duration().try_into().ok()
 }
 
@@ -221,6 +229,7 @@ mod tests {
             "2026/03/04 12:00:01.250",
             "2026/3/4 9:00:01.250-03:00",
             "1.77262560125e+09",
+            "2026-03-04T13:00:01.250+01:00[Europe/Berlin]",
         ] {
             assert_eq!(last_ms(&["1772625600", time]), Ok(1_250), "{time}");
         }
@@ -244,6 +253,11 @@ mod tests {
             (["00:01.5", "00:02.0"], "seconds"),
             (["03/04/2026 12:00:00", "03/04/2026 12:00:01"], "2026-01-31"),
             (["2026-03-04 12:00:00 CET", "2026-03-04 12:00:01 CET"], "2026-01-31"),
+            (
+                ["2026-03-29T01:59:58[Europe/Berlin]", "2026-03-29T03:00:01[Europe/Berlin]"],
+                "needs its offset",
+            ),
+            (["01:59:58[CET]", "03:00:01[CET]"], "needs its offset"),
             (["23:59:59", "00:00:01"], "midnight"),
         ] {
             assert!(last_ms(&times).is_err_and(|error| error.to_string().contains(cause)), "{times:?}");

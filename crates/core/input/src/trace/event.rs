@@ -26,16 +26,14 @@ pub(super) enum Operation {
 
 impl Event {
     pub(super) fn parse(row: Row, line: u64, clock: &mut Clock) -> Result<Self, Error> {
-        let at = Some(row.time.0.trim())
-            .filter(|time| !time.is_empty())
-            .map(|time| clock.advance(time))
-            .transpose()?;
-        let node = name("node", row.node.0.trim().to_owned())?;
-        let key = row.key.0.trim().to_owned();
-        let mut event = row.event.0;
+        let [time, node, mut event, key, text, bytes] = row;
+        let at =
+            Some(time.trim()).filter(|time| !time.is_empty()).map(|time| clock.advance(time)).transpose()?;
+        let node = name("node", node.trim().to_owned())?;
+        let key = key.trim().to_owned();
         event.make_ascii_lowercase();
 
-        let operation = match (event.trim(), value(&row.value.0, &row.bytes.0)?) {
+        let operation = match (event.trim(), value(&text, &bytes)?) {
             ("" | "write", None) => {
                 return Err(Error::input("the write has no value").hint("set `bytes` or a nonempty `value`"));
             }

@@ -2,16 +2,16 @@
 
 use std::{
     borrow::Cow,
+    collections::{BTreeMap, BTreeSet},
     io::{self, BufRead, BufReader, Cursor, Read},
 };
 
 use rumormill_protocol::Error;
 use rumormill_scenario::shortened;
 use rumormill_text::{MAX_ROW_BYTES, Table, not_utf8};
-use serde::{Deserialize, Deserializer, de};
 use serde_json::value::RawValue;
 
-use super::at_line;
+use super::{at_line, check_limit};
 use crate::json::compact;
 
 /// How much of a file is searched for its first character.
@@ -19,62 +19,33 @@ const START_BYTES: u64 = 4_096;
 
 const COLUMNS: [&str; 6] = ["time", "node", "event", "key", "value", "bytes"];
 
-/// The text of a row's cells. Missing and null ones are empty.
-#[derive(Default, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-pub(super) struct Row {
-    #[serde(alias = "Time", alias = "TIME")]
-    pub(super) time: Cell,
-    #[serde(alias = "Node", alias = "NODE")]
-    pub(super) node: Cell,
-    #[serde(alias = "Event", alias = "EVENT")]
-    pub(super) event: Cell,
-    #[serde(alias = "Key", alias = "KEY")]
-    pub(super) key: Cell,
-    #[serde(alias = "Value", alias = "VALUE")]
-    pub(super) value: Cell,
-    #[serde(alias = "Bytes", alias = "BYTES")]
-    pub(super) bytes: Cell,
-}
+/// Results list the names of all other columns, so there can't be many.
+const MAX_NAMES: usize = 1_000;
 
-/// The content of a string, or any other JSON minified.
-#[derive(Default)]
-pub(super) struct Cell(pub(super) String);
+/// The text in each of the [`COLUMNS`]. Missing and null cells are empty, and JSON is minified.
+pub(super) type Row = [String; COLUMNS.len()];
 
-impl Cell {
-    /// Empties a cell that has the placeholder of R or of a database. Only call this where it can't be text.
-    fn clear_null(&mut self) {
-        if matches!(self.0.as_str(), "NA" | "NULL" | "\\N") {
-            self.0.clear();
-        }
-    }
-}
-
-impl<'de> Deserialize<'de> for Cell {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        Ok(Self(match <&RawValue>::deserialize(deserializer)?.get() {
-            "null" => String::new(),
-            json if json.starts_with('"') => serde_json::from_str(json).map_err(de::Error::custom)?,
-            json => compact(json),
-        }))
-    }
-}
+/// The columns that a file has named so far, in lower case.
+type Names = BTreeSet<String>;
 
 /// Receives each row with its line.
 type OnRow<'a> = &'a mut dyn FnMut(Row, u64) -> Result<(), Error>;
 
-/// Reads all rows of a decoded file. An error gets the line of its row.
-pub(super) fn read(mut text: impl Read, on_row: OnRow<'_>) -> Result<(), Error> {
+/// Reads all rows of a decoded file, and returns the columns that it has ignored. An error gets the line of its row.
+pub(super) fn read(mut text: impl Read, on_row: OnRow<'_>) -> Result<Vec<String>, Error> {
     let mut start = Vec::new();
     text.by_ref().take(START_BYTES).read_to_end(&mut start).map_err(unreadable)?;
     let is_json = start.iter().find(|byte| **byte != b'[' && !byte.is_ascii_whitespace()) == Some(&b'{')
         && !start.contains(&0);
 
     let text = Cursor::new(start).chain(text);
-    if is_json { read_json(BufReader::new(text), on_row) } else { read_table(text, on_row) }
+    let names = if is_json { read_json(BufReader::new(text), on_row) } else { read_table(text, on_row) }?;
+    check_time(&names, false)?;
+    Ok(names.into_iter().filter(|name| !COLUMNS.contains(&name.as_str())).collect())
 }
 
-fn read_json(mut text: impl BufRead, on_row: OnRow<'_>) -> Result<(), Error> {
+fn read_json(mut text: impl BufRead, on_row: OnRow<'_>) -> Result<Names, Error> {
+    let mut names = Names::new();
     let mut bytes = Vec::new();
     for line in 1.. {
         bytes.clear();
@@ -87,106 +58,131 @@ fn read_json(mut text: impl BufRead, on_row: OnRow<'_>) -> Result<(), Error> {
             }
             (_, Err(_)) => Err(not_utf8()),
             (_, Ok("")) => Ok(()),
-            (_, Ok(object)) => json_row(object).and_then(|row| on_row(row, line)),
+            (_, Ok(object)) => json_row(object, &mut names).and_then(|row| on_row(row, line)),
         };
         handled.map_err(at_line(line))?;
     }
-    Ok(())
+    Ok(names)
 }
 
-fn read_table(text: impl Read, on_row: OnRow<'_>) -> Result<(), Error> {
-    let parse_header = |row: &rumormill_text::Row| header(row).map_err(at_line(row.line));
-    let Some((columns, mut table)) = Table::open(text, parse_header)? else { return Ok(()) };
+fn read_table(text: impl Read, on_row: OnRow<'_>) -> Result<Names, Error> {
+    let parse_header = |row: &rumormill_text::Row| {
+        let mut names = Names::new();
+        add_names(&mut names, row.cells.iter()).map_err(at_line(row.line))?;
+        // This also keeps a title such as `Node,web-1` from being the header.
+        check_time(&names, row.first_column > 1).map_err(at_line(row.line))?;
+        Ok((names, row.cells.clone()))
+    };
+    let Some(((names, header), mut table)) = Table::open(text, parse_header)? else {
+        return Ok(Names::new());
+    };
 
     while let Some(rumormill_text::Row { line, cells, .. }) = table.read()? {
-        table_row(&mut table, &columns, cells).and_then(|row| on_row(row, line)).map_err(at_line(line))?;
+        table_row(&mut table, &header, cells).and_then(|row| on_row(row, line)).map_err(at_line(line))?;
     }
-    Ok(())
+    Ok(names)
 }
 
 fn unreadable(error: io::Error) -> Error {
     Error::input(error.to_string()).hint("expected text, or a complete gzip or zstd file")
 }
 
-fn json_row(text: &str) -> Result<Row, Error> {
+fn index_of(name: &str) -> Option<usize> {
+    COLUMNS.iter().position(|known| known.eq_ignore_ascii_case(name))
+}
+
+/// Adds the names of a header or an object. One that resembles a missing column is probably a typo.
+fn add_names<'a>(names: &mut Names, row: impl Iterator<Item = &'a String>) -> Result<(), Error> {
+    let mut is_taken = [false; COLUMNS.len()];
+    let mut new = Vec::new();
+    for name in row.filter(|name| !name.is_empty()) {
+        if index_of(name).is_some_and(|index| std::mem::replace(&mut is_taken[index], true)) {
+            return Err(Error::input(format!("duplicate column {name:?}")).hint("remove one of them"));
+        } else if !names.contains(name) && names.insert(shortened(name).to_lowercase()) {
+            new.push(shortened(name).to_lowercase());
+        }
+    }
+    check_limit(names.len(), MAX_NAMES, "columns")?;
+
+    for known in COLUMNS.into_iter().filter(|known| !new.is_empty() && !names.contains(*known)) {
+        if let Some(name) =
+            new.iter().find(|name| name.contains(known) || strsim::osa_distance(name, known) == 1)
+        {
+            let hint = format!("rename it to `{known}`, or to something unlike that to ignore it");
+            return Err(Error::input(format!("unknown column {name:?}")).hint(hint));
+        }
+    }
+    if names.contains("node") { Ok(()) } else { Err(missing_column("node")) }
+}
+
+/// Checks that the times aren't in a column that is ignored. Without any, a trace is only an initial state.
+fn check_time(names: &Names, has_index: bool) -> Result<(), Error> {
+    let ignores_any = has_index || names.iter().any(|name| index_of(name).is_none());
+    if ignores_any && !names.contains("time") { Err(missing_column("time")) } else { Ok(()) }
+}
+
+fn missing_column(name: &str) -> Error {
+    Error::input(format!("missing column {name:?}"))
+        .hint("if it has no name or another one, give it that name")
+}
+
+fn json_row(text: &str, names: &mut Names) -> Result<Row, Error> {
     let hint = "expected one JSON object per line, as `jq -c` prints them";
+    let invalid = |error: serde_json::Error| match text.contains('\r') {
+        true => Error::input("the lines end with CR").hint("save the file with LF or CRLF"),
+        false => Error::input(error.to_string().replace(" line 1 ", " ")).hint(hint),
+    };
     if !text.starts_with('{') {
         return Err(Error::input(format!("expected an object, but found {:?}", shortened(text))).hint(hint));
     }
+    let cells: BTreeMap<String, &RawValue> = serde_json::from_str(text).map_err(invalid)?;
+    add_names(names, cells.keys())?;
 
-    serde_json::from_str(text).map_err(|error| {
-        let message = error.to_string();
-        match message.strip_prefix("unknown field `").and_then(|rest| rest.split_once('`')) {
-            Some((name, _)) => unknown_column(name),
-            None if text.contains('\r') => {
-                Error::input("the lines end with CR").hint("save the file with LF or CRLF")
-            }
-            None => Error::input(message.replace(" line 1 ", " ")).hint(hint),
+    let mut row = Row::default();
+    for (name, cell) in cells {
+        match (index_of(&name), cell.get()) {
+            (None, _) | (_, "null") => {}
+            (Some(index), json) if !json.starts_with('"') => row[index] = compact(json),
+            (Some(index), json) => row[index] = serde_json::from_str(json).map_err(invalid)?,
         }
-    })
+    }
+    Ok(row)
 }
 
-/// Returns each column's index in [`COLUMNS`], or `None` if it has no name.
-fn header(row: &rumormill_text::Row) -> Result<Vec<Option<usize>>, Error> {
-    let names = &row.cells;
-    let mut columns = Vec::new();
-    for name in names {
-        let column = COLUMNS.iter().position(|known| known.eq_ignore_ascii_case(name));
-        if column.is_none() && !name.is_empty() {
-            return Err(unknown_column(name));
-        }
-        if column.is_some() && columns.contains(&column) {
-            return Err(Error::input(format!("duplicate column {name:?}")).hint("remove one of them"));
-        }
-        columns.push(column);
-    }
-
-    let has = |column| names.iter().any(|name| name.eq_ignore_ascii_case(column));
-    if !has("node") {
-        return Err(Error::input("missing column \"node\"").hint("add the node of each event"));
-    }
-    if !has("time") && row.first_column > 1 {
-        return Err(Error::input("missing column \"time\"").hint("if it is the first one, give it that name"));
-    }
-    Ok(columns)
-}
-
-fn unknown_column(name: &str) -> Error {
-    Error::input(format!("unknown column {:?}", shortened(name)))
-        .hint("expected time, node, event, key, value or bytes")
-}
-
-fn table_row(
-    table: &mut Table<impl Read>,
-    columns: &[Option<usize>],
-    cells: Vec<String>,
-) -> Result<Row, Error> {
-    if cells.len() > columns.len() {
-        return Err(Error::input("more cells than columns").hint("quote cells that contain the separator"));
-    }
-
-    let mut ordered: [Cell; COLUMNS.len()] = Default::default();
-    for (column, text) in columns.iter().zip(cells).filter(|(_, text)| !text.is_empty()) {
-        let column = column.ok_or_else(|| unknown_column(""))?;
+fn table_row(table: &mut Table<impl Read>, header: &[String], cells: Vec<String>) -> Result<Row, Error> {
+    let mut row = Row::default();
+    for (column, text) in cells.into_iter().enumerate().filter(|(_, text)| !text.is_empty()) {
+        let Some(name) = header.get(column).filter(|name| !name.is_empty()) else {
+            let hint = "quote cells that contain the separator, or name the column";
+            return Err(Error::input("more cells than columns").hint(hint));
+        };
+        let Some(index) = index_of(name) else { continue };
         let is_json = text.starts_with(['{', '[']) && serde_json::from_str::<&RawValue>(&text).is_ok();
-        ordered[column] = Cell(if is_json { compact(&text) } else { text });
+        row[index] = if is_json { compact(&text) } else { text };
     }
 
-    let [mut time, node, mut event, mut key, mut value, mut bytes] = ordered;
-    [&mut time, &mut event, &mut bytes].into_iter().for_each(Cell::clear_null);
-    let is = |name: &str| event.0.eq_ignore_ascii_case(name);
+    let [time, _, event, key, value, bytes] = &mut row;
+    [&mut *time, event, bytes].into_iter().for_each(clear_null);
+    let is = |name: &str| event.eq_ignore_ascii_case(name);
     let is_write = is("") || is("write");
-    if !is_write || !bytes.0.is_empty() {
-        value.clear_null();
+    if !is_write || !bytes.is_empty() {
+        clear_null(value);
     }
     if !is_write && !is("delete") {
-        key.clear_null();
+        clear_null(key);
     }
 
-    for Cell(number) in [&mut time, &mut bytes] {
+    for number in [time, bytes] {
         if let Cow::Owned(with_point) = table.with_decimal_point(number)? {
             *number = with_point;
         }
     }
-    Ok(Row { time, node, event, key, value, bytes })
+    Ok(row)
+}
+
+/// Empties a cell that has the placeholder of R or of a database. Only call this where it can't be text.
+fn clear_null(cell: &mut String) {
+    if matches!(cell.as_str(), "NA" | "NULL" | "\\N") {
+        cell.clear();
+    }
 }

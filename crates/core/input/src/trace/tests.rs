@@ -66,6 +66,12 @@ fn format_and_compression_do_not_change_the_writes() {
 fn a_spreadsheets_dialect_does_not_change_the_writes() {
     let expected = writes(&b"time,node,event,key,bytes\n0,a,,k,9\n1.5,b,,k,9\n2,a,delete,k\n"[..]);
     for file in [
+        "# Writes\n# time,node,event,key,bytes\n# in seconds\n0,a,,k,9\n1.5,b,,k,9\n2,a,delete,k\n",
+        "# node,time\ntime,node,event,key,bytes\n0,a,,k,9\n1.5,b,,k,9\n2,a,delete,k\n",
+        "Node,all\nid,time,node,note,event,key,bytes\n7,0,a,x,,k,9\n8,1.5,b,,,k,9\n9,2,a,\"x, y\",delete,k\n",
+        "{\"time\": 0, \"node\": \"a\", \"key\": \"k\", \"bytes\": 9, \"tags\": [1]}\n\
+         {\"time\": 1.5, \"node\": \"b\", \"key\": \"k\", \"bytes\": 9}\n\
+         {\"time\": 2, \"node\": \"a\", \"key\": \"k\", \"event\": \"delete\", \"région\": 1}",
         "[lab] R\n\"\",time,node,event,key,value,bytes\n1,0,a,NA,k,NA,9\n2,1.5,b,NA,k,NA,9\n3,2,a,delete,k,NA,NA\n",
         "Writes;;;;\r;;;;\rTime;Node;Event;Key;Bytes;\r0;a;;k;9,0;\r1,5;b;Write;k;9,0;\r2;a;DELETE;k;;\r;;;;\r",
         "\ttime\tnode\t\tevent\tkey\tbytes\n0\t0\ta \t\t\tk\t9\n1\t1,5\t b\t\t\tk\t9\n2\t2\ta\t\tdelete\tk",
@@ -172,9 +178,23 @@ fn errors_give_the_line() {
         "1,a,crash,k",
         "1,a,,k,v,,w",
         "1,a,,k,\"v;2,a,,k,w",
+        "1,a,,k,\"v;2,a,,k,w;3,a,,k,\"x\"",
+        r#"1,a,,k,"{\"a\":1}""#,
+        "1,web-1,,k,v;2,Web-1,crash",
+        "1,zürich,,k,v;2,zu\u{308}rich,,k,v",
         "",
     ];
-    let files = ["time (min),node", "node,node", r#"{"host": "a"}"#, r#"{"time": 1"#, "[{}]"];
+    let files = [
+        "time (min),node",
+        "time,node,key,vaule",
+        "time,node,Event type",
+        "ts,node,key,value",
+        r#"{"ts": 1, "node": "a", "key": "k", "value": 1}"#,
+        "node,node",
+        r#"{"host": "a"}"#,
+        r#"{"time": 1"#,
+        "[{}]",
+    ];
 
     let mut errors = String::new();
     let with_header = rows.map(|rows| format!("time,node,event,key,value,bytes;{rows}"));

@@ -72,6 +72,7 @@ pub(super) fn select(
             .hint("change `--from` or raise `--duration`"));
     }
     outline.skipped_repeats = recording.repeats;
+    outline.ignored_columns.clone_from(&recording.ignored);
     outline.omitted_keys = history.key_count();
     outline.starts_at = start - origin;
     outline.age = (!recording.has_snapshot).then_some(outline.starts_at);

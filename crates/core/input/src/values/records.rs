@@ -27,6 +27,11 @@ pub(super) fn split(text: &str) -> Result<Vec<Value>, Error> {
         // JSON Lines with extensions, such as Python's `NaN`.
         Err(_) if has_one_object_per_line(text) => Vec::new(),
         Err(error) if starts_like_json(text) => return Err(invalid_json_error(&error)),
+        Err(_) if is_json_below_text(text) => {
+            return Err(
+                Error::input("a comment or other text precedes the JSON").hint("remove the lines above it")
+            );
+        }
         Err(_) if is_nested(text) => {
             return Err(Error::input("most lines are indented, so the records seem to span several lines")
                 .hint("convert them to JSON Lines, or pass a directory with one value per file"));
@@ -71,6 +76,18 @@ fn starts_like_json(text: &str) -> bool {
     let text = text.trim_start();
     let rest = text.trim_start_matches(['{', '[', ' ', '\t']);
     rest.len() < text.len() && rest.starts_with(['"', '\r', '\n'])
+}
+
+/// Whether JSON follows a comment, or makes up most of the file below some other text.
+fn is_json_below_text(text: &str) -> bool {
+    let line_starts = text.match_indices(['\n', '\r']).map(|(end, _)| &text[end + 1..]);
+    let mut candidates =
+        line_starts.filter(|rest| rest.trim_start_matches([' ', '\t']).starts_with(['{', '[']));
+    let Some(rest) = candidates.next() else { return false };
+    let mut documents = Deserializer::from_str(rest).into_iter::<de::IgnoredAny>();
+    while let Some(Ok(_)) = documents.next() {}
+    documents.byte_offset() * 2 > text.len()
+        || text.trim_start().starts_with(['#', '/']) && starts_like_json(rest)
 }
 
 /// Whether most lines are indented below the first, as in YAML and XML. Right-aligned numbers don't count.
@@ -211,6 +228,7 @@ mod tests {
         for line in json.into_iter().chain(text) {
             assert_eq!(records(&format!("{line}\r\n\n{line}")), [line; 2]);
         }
+        assert_eq!(records("starting\n{\"port\": 1}\nlistening\n{\"port\": 2}").len(), 4);
         assert_eq!(records("PID CMD\n  1 init\n 20 sh").len(), 3);
     }
 
@@ -231,6 +249,16 @@ mod tests {
         }
         for text in ["[\n  {\"a\": 1},", r#"[{"a":1},{"a"#, "{\"a\":1}\n{\"a\":"] {
             assert!(split(text).is_err_and(|error| error.to_string().contains("truncated JSON")), "{text}");
+        }
+        for title in
+            ["# Exported from the staging cluster", "// pods", "/*\n * pods\n */", "HTTP/1.1 200\r\n\r"]
+        {
+            for json in
+                ["[\n{\"id\": 1},\n{\"id\": 2}\n]", r#"  [{"id": 1}, {"id": 2}]"#, "{\"id\": 1}\n{\"id\": 2}"]
+            {
+                let error = split(&format!("{title}\n{json}\n")).expect_err(title);
+                assert!(error.message.contains("precedes the JSON"), "{error}");
+            }
         }
         for page in ["[{},{}]", r#"{"items": [{"id": 1}, {"id": 2}]}"#] {
             assert!(

@@ -71,7 +71,7 @@ impl Answer<'_> {
 
     /// What a trace leaves out of a ratio of traffic.
     fn missing_snapshot(&self) -> Option<String> {
-        let mut traces = self.summary.conditions().into_iter().filter_map(|cluster| cluster.trace);
+        let mut traces = self.summary.conditions().into_iter().filter_map(|cluster| cluster.trace.as_ref());
         (matches!(self.finding, Finding::Ratio(_)) && traces.any(|trace| trace.lacks_snapshot))
             .then(|| "That counts only the keys that the trace wrote".to_owned())
     }

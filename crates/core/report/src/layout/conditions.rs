@@ -205,7 +205,7 @@ fn cluster_facts(clusters: &[&Conditions], strategy: Option<&str>, savings: Opti
         facts.push(Fact::new("caveat", "the library isn't deterministic, so a rerun can give other figures"));
     }
     facts.extend(omitted_recovery(clusters).map(|text| Fact::new("caveat", text)));
-    if clusters.iter().filter_map(|cluster| cluster.trace).any(|trace| trace.lacks_snapshot) {
+    if clusters.iter().filter_map(|cluster| cluster.trace.as_ref()).any(|trace| trace.lacks_snapshot) {
         facts.push(Fact::new("caveat", "the trace has no snapshot, so only the keys it wrote are counted"));
     }
     facts.retain(|fact| !fact.text.is_empty());
@@ -411,7 +411,7 @@ fn value_files(clusters: &[&Conditions]) -> String {
 }
 
 fn trace(cluster: &Conditions) -> Option<String> {
-    let trace = cluster.trace?;
+    let trace = cluster.trace.as_ref()?;
     let counts = [
         (trace.nodes, "node"),
         (trace.keys, "key"),
@@ -432,6 +432,10 @@ fn trace(cluster: &Conditions) -> Option<String> {
     }
     if let Some(keys) = counted(iter::once(trace.omitted_keys), "key", "keys") {
         text += &format!(", without {keys} of crashed nodes");
+    }
+    if !trace.ignored_columns.is_empty() {
+        let noun = if trace.ignored_columns.len() == 1 { "column" } else { "columns" };
+        text += &format!(", ignoring the {noun} {:?}", trace.ignored_columns.iter().format(" "));
     }
     if trace.starts_empty {
         text += ", starting empty";

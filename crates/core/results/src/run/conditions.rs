@@ -195,7 +195,7 @@ pub struct ValueFileStats {
 }
 
 /// The replayed part of the file passed to `--trace`.
-#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct TraceStats {
     /// The number of nodes. One that joins again after a leave counts twice.
@@ -215,6 +215,9 @@ pub struct TraceStats {
     /// The number of the file's crashes, leaves and joins that only repeated their node's previous one.
     #[serde(default)]
     pub skipped_repeats: u64,
+    /// The names of the file's columns that have no meaning in a trace.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub ignored_columns: Vec<String>,
     /// The number of keys that were left out because their node was down for the whole window.
     #[serde(default)]
     pub omitted_keys: u64,
@@ -242,6 +245,7 @@ impl TraceStats {
             skipped_seconds: outline.starts_at.as_secs_f64(),
             skipped_deletes: outline.skipped_deletes,
             skipped_repeats: outline.skipped_repeats,
+            ignored_columns: outline.ignored_columns.clone(),
             omitted_keys: outline.omitted_keys,
             starts_empty: trace.starts_empty(),
             lacks_snapshot: trace.lacks_snapshot(),
@@ -253,7 +257,7 @@ impl TraceStats {
 impl Conditions {
     /// For how many whole seconds the measured phase goes on after the end of a trace with writes.
     pub fn idle_seconds(&self) -> f64 {
-        let Some(trace) = self.trace.filter(|trace| trace.writes > 0 && !trace.is_cut_short) else {
+        let Some(trace) = self.trace.as_ref().filter(|trace| trace.writes > 0 && !trace.is_cut_short) else {
             return 0.0;
         };
         (trace.warm_up_seconds + self.measured_seconds - trace.seconds).round().max(0.0)

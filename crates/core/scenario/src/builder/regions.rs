@@ -48,6 +48,8 @@ struct RegionTable {
     rows: Vec<(Line, u64)>,
     /// The `(from, to)` pairs that have a value.
     pairs: Vec<(usize, usize)>,
+    /// Those whose value is zero.
+    zeros: Vec<(usize, usize)>,
 }
 
 /// The data accumulated from all tables in a file.
@@ -104,7 +106,11 @@ pub(crate) fn read(text: &str) -> Result<Table, Error> {
         }
     }
 
-    parts.iter().try_for_each(|part| part.check_symmetry(&regions.names))?;
+    for part in &parts {
+        part.check_symmetry(&regions.names)?;
+        part.check_zeros(&regions.names)?;
+        part.check_direction(text)?;
+    }
     regions.prune_and_check(&parts)?;
     Ok(regions.into_keys())
 }
@@ -153,6 +159,52 @@ impl RegionTable {
     fn locate(&self, line: Line, other: Line) -> Option<Position> {
         let cell = |row, column| self.row_of(row).zip(self.column_of(column));
         cell(line, other).or_else(|| cell(other, line))
+    }
+
+    /// Rejects the zeros that fill the unused half of a triangle. Only loss and jitter can really be one-sided.
+    fn check_zeros(&self, names: &[String]) -> Result<(), Error> {
+        let is_one_sided = |&&(from, to): &&(usize, usize)| {
+            self.pairs.contains(&(to, from)) && !self.zeros.contains(&(to, from))
+        };
+        let one_sided = self.zeros.iter().filter(is_one_sided).collect_vec();
+        let links = self.pairs.iter().filter(|(from, to)| from < to).count();
+        let is_triangle =
+            links > 1 && one_sided.len() == links && one_sided.iter().map(|(from, to)| from < to).all_equal();
+        let Some(&&(from, to)) = one_sided.first().filter(|_| self.quantity.key == "latency" || is_triangle)
+        else {
+            return Ok(());
+        };
+
+        let problem = format!(
+            "the {} from `{}` to `{}` is 0, but not the other way",
+            self.quantity.key, names[from], names[to]
+        );
+        let error = Error::input(problem)
+            .hint("empty the cells that are 0, so that both directions get the same value");
+        Err(at(self.locate(Line::Region(from), Line::Region(to)).unwrap_or(self.corner))(error))
+    }
+
+    /// Rejects latencies that are one-way only by default, while a title or a note speaks of round trips.
+    fn check_direction(&self, text: &str) -> Result<(), Error> {
+        if self.quantity.key != "latency" || self.quantity.names_direction {
+            return Ok(());
+        }
+        for (line, content) in (1..).zip(text.replace("\r\n", "\n").split(['\n', '\r'])) {
+            let words = content.split(|letter: char| !letter.is_alphabetic()).filter(|word| !word.is_empty());
+            let words = format!(" {} ", words.format(" ")).to_lowercase();
+            let is_ping = line < self.corner.0 && words.contains(" ping");
+            if is_ping
+                || [" rtt ", " rtts ", " round trip", " roundtrip", " two way "]
+                    .iter()
+                    .any(|term| words.contains(term))
+            {
+                let error =
+                    Error::input(format!("line {line} speaks of round trips, but this unit is one-way"))
+                        .hint("add `round trip` or `one-way` to the unit, as in `ms round trip`");
+                return Err(at(self.corner)(error));
+            }
+        }
+        Ok(())
     }
 
     /// Rejects an empty table, and a row without a column or vice versa, which would become another region. A triangle may omit those
@@ -206,6 +258,7 @@ impl Regions {
             columns,
             rows: Vec::new(),
             pairs: Vec::new(),
+            zeros: Vec::new(),
         })
     }
 
@@ -249,6 +302,8 @@ impl Regions {
             [Line::Region(from), Line::Region(to)] => {
                 let value = part.quantity.value(cell)?;
                 part.pairs.push((from, to));
+                part.zeros
+                    .extend((!cell.contains(|letter| matches!(letter, '1'..='9'))).then_some((from, to)));
                 self.paths
                     .entry((from, to))
                     .or_default()
@@ -416,6 +471,8 @@ mod tests {
             ",ms,a,b,c\n0,a,,20,30\n1,b,,,40.5\n",
             "ms,á,b,ç\na\u{301},,20,30\nb,,,40.5\n",
             "rtt (us),\"a\",b,c\na,,40000 us,60000\nb,,,81000\n",
+            "# RTT / 2\nms one-way,a,b,c\na,,20,30\nb,,,40.5\n",
+            "# ms,a,b,c\na,,20,30\nb,,,40.5\n",
             "ms,a,b,c,Share of nodes\na,,20,30,7\nb,,,40.5,7\nc,,,,7\n",
         ] {
             let scenario = scenario(text).expect(text);
@@ -440,6 +497,12 @@ mod tests {
         assert_eq!((network.loss, network.jitter), (0.005, Duration::from_millis(3)));
         assert_eq!(network.rate.bits_per_second, Some(100_000_000));
         assert_eq!(scenario.network_between(1, 1).jitter, Duration::from_millis(1));
+    }
+
+    #[test]
+    fn a_loss_may_be_a_percentage_and_one_sided() {
+        let scenario = scenario("ms,a,b\na,,10\n\nloss,a,b\na,,1.5%\nb,0,\n").expect("valid tables");
+        assert_eq!([scenario.network_between(0, 1).loss, scenario.network_between(1, 0).loss], [0.015, 0.0]);
     }
 
     #[test]
@@ -496,6 +559,12 @@ mod tests {
             "km,a,b\na,,1\n% loss,a,b\na,,1\n",
             "ms,a,b\na,,1\nlost,a,b\na,,1\n",
             "ms,a,b\na,,1\nloss,a,b\na,,7\n",
+            "from,to,ms\nnorth,south,40\nsouth,north,40\n",
+            "Round-trip times\nms,a,b\na,,10\n",
+            "# Ping, March\nms,a,b\na,,10\n",
+            "ms,a,b\na,,10\nAll values are RTTs\n",
+            "ms,a,b,c\na,0,10,80\nb,0,0,90\nc,0,0,0\n",
+            "ms,a,b,c\na,,10,80\nb,,,90\nloss,a,b,c\na,0,0.0,0\nb,1%,0,0%\nc,2%,1%,0\n",
         ];
 
         let errors = testing::errors(cases, |text| scenario(text).expect_err(text));

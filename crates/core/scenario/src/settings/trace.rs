@@ -92,6 +92,8 @@ pub struct TraceOutline {
     pub skipped_deletes: u64,
     /// The number of the file's crashes, leaves and joins that only repeat their node's previous one.
     pub skipped_repeats: u64,
+    /// The names of the file's other columns.
+    pub ignored_columns: Vec<String>,
     /// The number of keys that are left out because their node is down for the whole window.
     pub omitted_keys: u64,
     /// The state at its largest.

@@ -7,6 +7,12 @@ use crate::{catalog, shortened};
 
 const EXPECTED: &str =
     "expected \"ms\" (one-way), \"ms round trip\", \"ms jitter\", \"% loss\" or \"mbit/s\"";
+const SQUARE: [&str; 4] = [
+    "the file needs a square table, with a row and a column for each region:",
+    "  ms,north,south",
+    "  north,0,40",
+    "  south,40,0",
+];
 
 /// What a table measures, and in which unit.
 #[derive(Debug)]
@@ -17,6 +23,8 @@ pub(super) struct Quantity {
     unit: String,
     /// Converts the unit to seconds, a fraction or bits per second, one way.
     factor: f64,
+    /// Whether the top-left cell says `one-way` or `round trip`.
+    pub(super) names_direction: bool,
 }
 
 /// The key that a unit belongs to, and its factor.
@@ -59,35 +67,49 @@ impl Quantity {
     /// Parses the top-left cell, which must have a unit and no unknown word.
     pub(super) fn parse(text: &str) -> Result<Self, Error> {
         let invalid = || {
-            Error::input(format!("invalid unit {:?} in the top-left cell", shortened(text))).hint(EXPECTED)
+            Error::input(format!("invalid unit {:?} in the top-left cell", shortened(text)))
+                .hint(EXPECTED)
+                .with_hints(SQUARE)
         };
         let words = text.split(|letter: char| !letter.is_alphanumeric() && !"/%".contains(letter));
 
         let mut found = None;
         let mut is_jitter = false;
-        let mut ways = 1.0;
+        let mut ways = None;
         for word in words.filter(|word| !word.is_empty()) {
             match word.to_lowercase().as_str() {
                 "loss" => found = found.or(Some(("", ("loss", 1.0)))),
-                "round" | "trip" | "rtt" => ways = 2.0,
+                "round" | "trip" | "rtt" => ways = Some(2.0),
+                "one" | "way" => ways = ways.or(Some(1.0)),
                 "jitter" => is_jitter = true,
-                "one" | "way" | "latency" | "delay" | "rate" | "bandwidth" => {}
+                "latency" | "delay" | "rate" | "bandwidth" => {}
                 _ => found = Some((word, parse_unit(word).ok_or_else(invalid)?)),
             }
         }
 
         let (unit, (key, factor)) = found.ok_or_else(invalid)?;
         let key = if is_jitter { "jitter" } else { key };
-        Ok(Self { key, unit: unit.to_owned(), factor: factor / ways })
+        Ok(Self {
+            key,
+            unit: unit.to_owned(),
+            factor: factor / ways.unwrap_or(1.0),
+            names_direction: ways.is_some(),
+        })
     }
 
     /// Converts a cell to a validated TOML value.
     pub(super) fn value(&self, text: &str) -> Result<Value, Error> {
         let path = format!("network.between.{}", self.key);
-        let value = number(text, &self.unit).map(|number| match self.key {
-            "loss" => Value::Float((number * self.factor * 1e9).round() / 1e9),
-            "rate" => format!("{}kbit", (number * self.factor / 1e3).round()).into(),
-            _ => format!("{}us", (number * self.factor * 1e6).round()).into(),
+        // Only a table of losses can lack a unit.
+        let (unit, factor) = if self.unit.is_empty() && text.ends_with('%') {
+            ("%", 0.01)
+        } else {
+            (&*self.unit, self.factor)
+        };
+        let value = number(text, unit).map(|number| match self.key {
+            "loss" => Value::Float((number * factor * 1e9).round() / 1e9),
+            "rate" => format!("{}kbit", (number * factor / 1e3).round()).into(),
+            _ => format!("{}us", (number * factor * 1e6).round()).into(),
         });
 
         value.filter(|value| catalog::is_valid(&path, value)).ok_or_else(|| {
