@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Runs `rumormill node` processes through one fault case, in a network namespace of their own.
 
-Needs root and nftables, and faketime for the cases about clocks. RUMORMILL names the program
+Needs root and nftables. Some cases need faketime or strace. RUMORMILL names the program
 [target/release/rumormill]. Exits with code 1 if the case fails.
 """
 
@@ -9,6 +9,7 @@ import argparse
 import collections
 import concurrent.futures
 import contextlib
+import fcntl
 import glob
 import itertools
 import os
@@ -127,6 +128,30 @@ class Lab(Cluster):
         self.expect_log(slot, text)
         require(self[slot].process.wait(10) > 0, f"node {slot} should have failed")
 
+    def expect_refusal(self, slot, text, seeds=None):
+        """Starts a node, which must exit with code 2 and this text. Returns its error."""
+        before = len(self.log(slot))
+        node = self.launch(slot, self.nodes if seeds is None else seeds)
+        node.stopped = True
+        try:
+            code = node.process.wait(30)
+        except subprocess.TimeoutExpired:
+            raise Failure(f"node {slot} should have been refused") from None
+        node.log_reader.join()
+        error = self.log(slot)[before:]
+        require(code == 2 and text in error, f"expected `{text}` and code 2, got {code}: {error}")
+        return error
+
+    def restore(self, slot, saved):
+        shutil.rmtree(self[slot].data_dir)
+        saved.rename(self[slot].data_dir)
+
+    def keys_of(self, slot, held_by):
+        return {key: value for key, value in self[held_by].replica().items() if key[0] == slot}
+
+    def wait_for_expiry(self, slot, held_by):
+        self.wait_for(f"the keys of node {slot} to expire", lambda: not self.keys_of(slot, held_by))
+
     def expect_rejection(self, slot, status, text=""):
         answer = self[slot].request("PUT", "/kv/rejected", "x")
         require(answer[0] == status and text in answer[1], f"expected {status}, got {answer}")
@@ -194,21 +219,66 @@ def staleexpiry(lab):
 
 
 @case
-def backup(lab):
+def wrongdir(lab):
+    """Node 1 starts once with an empty directory, after its keys have expired and while a seed is down."""
     lab.form()
-    shutil.copytree(lab[1].data_dir, lab.home / "saved")
-    lab[1].kill()
+    lab[1].leave()
+    lab[3].leave()
+    lab.wait_for_expiry(1, held_by=2)
+    real = lab[1].data_dir.rename(lab.home / "real")
     lab.rejoin(1)
+    lab[1].leave()
+
+    lab.restore(1, real)
+    lab.expect_refusal(1, "--trust-data-dir")
+    lab.join(1, lab.nodes, "--trust-data-dir")
+    lab.rejoin(3)
+
+
+def restore_backup(lab, stop, restarts):
+    """Gives node 1 a directory from before it deleted `a`."""
+    lab.form()
+    saved = shutil.copytree(lab[1].data_dir, lab.home / "saved")
+    for _ in range(restarts):
+        lab[1].kill()
+        lab.rejoin(1)
+    lab.delete(1, "a")
     lab.put(1, "b")
     lab.settle()
+    stop(lab[1])
+    if stop is Node.leave:
+        lab.wait_for_expiry(1, held_by=2)
+        lab.expected[1, "b"] = None
+    lab.restore(1, saved)
 
-    lab.wipe(1)
-    shutil.copytree(lab.home / "saved", lab[1].data_dir)
-    restored = lab.launch(1, [2, 3])
-    while restored.process.poll() is None:
-        with contextlib.suppress(ConnectionError):
-            lab.expect_rejection(1, 503)
-    lab.expect_exit(1, "already written")
+
+def choose_cluster(lab, slot):
+    lab[slot].data_dir.rename(lab.home / f"old-{os.urandom(4).hex()}")
+    lab.rejoin(slot)
+
+
+@case
+def backup(lab):
+    """A supervisor restarts the node more often than the backup has missed generations."""
+    restore_backup(lab, Node.leave, restarts=3)
+    for _ in range(8):
+        lab.expect_refusal(1, "out of date")
+    choose_cluster(lab, 1)
+
+
+@case
+def backupnoseeds(lab, stop=Node.kill):
+    """The node has no seeds to ask, so it only learns the truth when its peers find it."""
+    restore_backup(lab, stop, restarts=1)
+    lab.launch(1, [])
+    lab.expect_exit(1, "already run")
+    lab.expect_refusal(1, "out of date", seeds=[])
+    choose_cluster(lab, 1)
+
+
+@case
+def backupexpired(lab):
+    backupnoseeds(lab, Node.leave)
 
 
 @case
@@ -242,7 +312,11 @@ def clone(lab):
     lab[2].kill()
     lab.rejoin(2)
     lab.settle()
+    # Otherwise its seeds would tell the copy that it is out of date.
+    cut([4], [1, 2, 3])
     lab.launch(4, [1, 3], id=2)
+    lab.expect_log(4, "started")
+    heal()
     lab.expect_exit(4, "duplicate")
     time.sleep(15)
     lab.put(2, "b")
@@ -557,6 +631,23 @@ def fulldisk(lab):
 
 
 @case
+def failedundo(lab):
+    """If a commit and its undo both fail, the response doesn't claim that the write has no effect."""
+    lab.form(1)
+    inject = ["-e", "trace=fdatasync", "-e", "inject=fdatasync:error=EIO:when=2+"]
+    command = ["strace", "-f", "-o", lab.home / "trace", "-p", str(lab[1].process.pid), *inject]
+    with subprocess.Popen(command, stderr=subprocess.PIPE, text=True) as tracer:
+        require("attached" in tracer.stderr.readline(), "strace failed")
+        status, body = lab[1].request("PUT", "/kv/a", "unknown")
+        lab[1].kill()
+    require(status == 500 and "unknown" in body, f"expected 500, got {status}: {body}")
+
+    lab.join(1, [])
+    require(lab[1].replica()[1, "a"] in (lab.expected[1, "a"], "unknown"), "the key was lost")
+    lab.put(1, "a")
+
+
+@case
 def mismatch(lab):
     lab.form(1)
     for slot, sync in enumerate(["delta", "full", "merkle", "iblt", "digest", "rumor", "delta-push"], 2):
@@ -585,6 +676,31 @@ def sessions(lab):
         require(set(statuses) == {204}, "generation 1 ran out of keys")
     print(f"CPU time: {before:.1f} s in generation 0, {lab[1].cpu_seconds():.1f} s in generation 1")
     lab.put(1, "s0")
+
+
+@case
+def quota(lab):
+    """A node that has all of its keys writes as cheaply as before, and makes room once most are deleted."""
+
+    def overwrite_seconds():
+        before = lab[1].cpu_seconds()
+        require(set(lab.pipeline(1, requests[:4000])) == {204}, "an overwrite failed")
+        return lab[1].cpu_seconds() - before
+
+    lab.form(2)
+    requests = [("PUT", f"k{key}") for key in range(MAX_KEYS - 1)]
+    lab.pipeline(1, requests[:-500])
+    below = overwrite_seconds()
+    lab.pipeline(1, requests[-500:])
+    full = overwrite_seconds()
+    print(f"CPU time: {below:.2f} s below the quota, {full:.2f} s at it")
+    require(full < 5 * below, "writes became expensive")
+
+    deletes = [("DELETE", key) for _, key in requests]
+    lab.pipeline(1, deletes[:300])
+    lab.expect_rejection(1, 507, "tombstones")
+    lab.pipeline(1, deletes[300:-16_000])
+    lab.put(1, "b")
 
 
 @case
@@ -727,6 +843,98 @@ def durable(lab):
             require(own == expected, f"node {slot} has {own} instead of {expected}")
         if step % 5 == 0:
             lab.settle()
+
+
+@case
+def slips(lab):
+    """An operator's slips lose no acknowledged write and revive no key, unless the operator chooses that."""
+    rng, slots = random.Random(lab.args.seed), [1, 2, 3]
+    lab.options = ["--set=node.expire_after=2s"]
+    lab.form(len(slots))
+
+    def write(slot):
+        for _ in range(rng.randrange(1, 10)):
+            rng.choice([lab.put, lab.put, lab.delete])(slot, f"k{rng.randrange(8)}")
+        lab.settle()
+
+    def stop(slot, peer):
+        if rng.random() < 0.6:
+            lab[slot].kill()
+        else:
+            lab[slot].leave()
+            lab.wait_for_expiry(slot, held_by=peer)
+
+    def crash_in_a_loop(slot):
+        for _ in range(rng.randrange(4)):
+            node = lab.launch(slot, slots)
+            time.sleep(rng.uniform(0, 0.1))
+            node.stopped = True
+            node.process.kill()
+            node.process.wait()
+
+    def choose(slot, peer, stored):
+        """Restarts with an outdated directory that has the `stored` values, and then follows a hint."""
+        crash_in_a_loop(slot)
+        for attempt in range(rng.randrange(1, 6)):
+            if attempt > 0 and rng.random() < 0.3:
+                cut([slot], set(slots) - {slot})
+            lab.expect_refusal(slot, "out of date")
+            heal()
+
+        held = lab.keys_of(slot, held_by=peer)
+        lab.expected.update({key: held.get(key) for key in lab.expected if key[0] == slot})
+        if rng.random() < 0.5:
+            choose_cluster(lab, slot)
+            return
+        # The directory may or may not have a record of a key's deletion, except for the last one.
+        for key in held.keys() - stored.keys():
+            if key[1].startswith("k"):
+                lab.expected.pop(key, None)
+        lab.expected.update(stored)
+        lab.join(slot, slots, "--trust-data-dir")
+
+    for step in range(1, lab.args.steps + 1):
+        slot, peer, other = rng.sample(slots, 3)
+        slip = rng.choice(["wrong directory", "backup", "locked file", "crash loop"])
+        print(f"step {step}: {slip} {slot}", flush=True)
+        write(slot)
+        lab.put(slot, "gone")
+        lab.delete(slot, "gone")
+        stored = lab.keys_of(slot, held_by=slot) | {(slot, "gone"): None}
+        stop(slot, peer)
+        lacks_seed = rng.random() < 0.15
+        if lacks_seed:
+            lab[other].kill()
+
+        if slip == "locked file":
+            with open(lab[slot].data_dir / f"node-{slot}.keys", "rb") as file:
+                fcntl.flock(file, fcntl.LOCK_SH)
+                for _ in range(rng.randrange(1, 4)):
+                    require("damaged" not in lab.expect_refusal(slot, "already open"), "the file is intact")
+            lab.rejoin(slot)
+        elif slip == "crash loop":
+            crash_in_a_loop(slot)
+            lab.rejoin(slot)
+        else:
+            saved = shutil.copytree(lab[slot].data_dir, lab.home / "saved")
+            if slip == "wrong directory":
+                shutil.rmtree(lab[slot].data_dir)
+                # For now, the node only has what its peers have.
+                lab.expected.update(dict.fromkeys(stored) | lab.keys_of(slot, held_by=peer))
+            for restart in range(rng.choice([1, 1, 2, 3])):
+                lab.rejoin(slot)
+                if rng.random() < 0.8:
+                    lab.put(slot, f"new{step}.{restart}")
+                    lab.put(slot, "gone")
+                    write(slot)
+                lab.settle()
+                stop(slot, peer)
+            lab.restore(slot, saved)
+            choose(slot, peer, stored)
+
+        if lacks_seed:
+            lab.rejoin(other)
+        lab.settle()
 
 
 def main():

@@ -13,6 +13,7 @@ use tokio::{
 
 use crate::{
     Error, Event, WriteError,
+    files::KnownGenerations,
     host::Host,
     join::Discovery,
     own_keys::{OwnKeys, Request, Write},
@@ -77,9 +78,13 @@ impl Driver {
         }
     }
 
-    /// Stores the generation that follows `last`, and then starts the node in it.
-    pub(crate) fn begin_generation(&mut self, last: Option<u32>, may_start_alone: bool) -> Result<(), Error> {
-        let (generation, keys) = self.host.data_dir.begin_generation(last)?;
+    /// Stores the next generation, and then starts the node in it.
+    pub(crate) fn begin_generation(
+        &mut self,
+        known: KnownGenerations,
+        may_start_alone: bool,
+    ) -> Result<(), Error> {
+        let (generation, keys) = self.host.data_dir.begin_generation(known)?;
         self.keys = keys;
         let now = self.host.clock.now();
         self.generation = generation;
@@ -97,7 +102,9 @@ impl Driver {
         discoveries: mpsc::Receiver<Discovery>,
     ) -> Result<(), Error> {
         let outcome = self.serve(calls, discoveries).await;
-        self.keys.close().await;
+        let has_rival =
+            matches!(outcome, Err(Error::Superseded(_) | Error::GenerationReused(_) | Error::DuplicateId(_)));
+        self.keys.close(has_rival.then(|| self.node.view().generation_of(self.host.me))).await;
         outcome
     }
 
@@ -154,7 +161,7 @@ impl Driver {
                     }
                 }
                 Some(discovery) = discoveries.recv(), if self.leaving.is_none() => match discovery {
-                    Discovery::Generation { last, is_founder } => self.begin_generation(last, is_founder)?,
+                    Discovery::Generation { known, may_start_alone } => self.begin_generation(known, may_start_alone)?,
                     Discovery::Seeds(seeds) => self.command(Command::Join { seeds }),
                 },
             }
@@ -285,6 +292,9 @@ impl Driver {
             // the ID has a new owner, and the refutation must not be sent.
             if self.node.view().generation_of(self.host.me) > self.generation {
                 return Err(Error::Superseded(self.generation));
+            }
+            if self.leaving.is_none() && self.host.guard.health.borrow().is_said_to_have_left {
+                return Err(Error::GenerationReused(self.generation));
             }
 
             // An unreachable peer is the failure detector's business, so a failed send is just a lost packet.

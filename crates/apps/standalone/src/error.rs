@@ -51,18 +51,22 @@ pub enum Error {
     /// That file was written by the node with this other ID.
     #[error("{0} holds the keys of node {1}")]
     ForeignKeys(PathBuf, u16),
+    /// The node has run without this data directory, so its keys and the cluster's may each lack writes of the other.
+    /// The directory is refused until [`Node::start_trusting_data_dir`](crate::Node::start_trusting_data_dir) is called.
+    #[error("data directory {0} is out of date: this ID has since run without it, in generation {1}")]
+    OutOfDate(PathBuf, u32),
     /// The node has no stored generation and no seeds to ask, and may not found a cluster.
     #[error("this node has no stored generation, and no seeds to ask for it")]
     UnknownGeneration,
     /// The ID has been restarted so often that the wire format can't represent another generation.
     #[error("this ID has used up its generations")]
     GenerationsExhausted,
-    /// Another process has taken over the ID, or the data directory is out of date. Peers would ignore this
-    /// node's writes.
+    /// Another process has taken over the ID, so peers would ignore this node's writes. After this error and the next
+    /// two, the data directory is [out of date](Self::OutOfDate).
     #[error("the cluster knows this ID with a higher generation than this node's ({0})")]
     Superseded(u32),
-    /// An earlier process wrote in the same generation, so peers would ignore some of this node's writes.
-    #[error("another process has already written with this ID in generation {0}")]
+    /// An earlier process wrote or left in the same generation, so peers would ignore some of this node's writes.
+    #[error("another process has already run with this ID in generation {0}")]
     GenerationReused(u32),
     /// Another process runs, or has run, with the same ID and generation at this address.
     #[error("duplicate node ID: the cluster knows another process with this ID at {0}")]
@@ -82,7 +86,7 @@ impl Error {
     }
 }
 
-/// Why a write was rejected. A rejected write has no effect.
+/// Why a write failed. It then has no effect, except after [`OutcomeUnknown`](Self::OutcomeUnknown).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum WriteError {
     /// The key is empty, too long or reserved.
@@ -100,7 +104,10 @@ pub enum WriteError {
     #[error("this node has reached its limit of 8 MiB of values")]
     Full,
     /// The node has too many keys and tombstones.
-    #[error("this node has reached its limit of 65,536 keys, which includes uncollected tombstones")]
+    #[error(
+        "this node has reached its limit of 65,536 keys; the tombstones of deleted keys count too, until at most \
+         16,384 keys have a value"
+    )]
     TooManyKeys,
     /// The node has yet to join the cluster and catch up. See [`Node::ready`](crate::Node::ready).
     #[error("the node is still joining the cluster and catching up")]
@@ -111,4 +118,7 @@ pub enum WriteError {
     /// The data directory can't store the write, usually because its disk is full.
     #[error("failed to store the write in the data directory: {0}")]
     Storage(io::ErrorKind),
+    /// The write may be in the data directory, and then takes effect when the node restarts.
+    #[error("the outcome is unknown: the data directory may have stored the write, so repeat it")]
+    OutcomeUnknown,
 }

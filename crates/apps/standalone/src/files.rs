@@ -7,12 +7,13 @@ use std::{
 };
 
 use rumormill_net::tls::real::ClusterKey;
-use rumormill_node::{Dictionary, MemberState};
+use rumormill_node::{Dictionary, MemberState, counter_floor};
+use rumormill_text::decode;
 use tempfile::NamedTempFile;
 
 use crate::{
     Error,
-    own_keys::{KeyFile, OwnKeys, Records},
+    own_keys::{Contents, KeyFile, OwnKeys, Records},
 };
 
 /// The cluster key and the generation are a single short line each, so anything longer is invalid.
@@ -21,70 +22,96 @@ const MAX_READ_BYTES: u64 = 1024;
 /// A data directory, which stays locked until this is dropped.
 pub(crate) struct DataDir {
     id: u16,
+    path: PathBuf,
     /// Named after the ID, so that a directory that changes hands can't supply another node's generation.
     generation_file: PathBuf,
     keys_file: PathBuf,
+    /// The generation in which the node last ran here.
+    last_generation: Option<u32>,
     /// The keys of earlier generations, until the next one begins.
-    stored: Option<(KeyFile, Records)>,
+    stored: Option<(KeyFile, Contents)>,
+    /// Whether the user has chosen these keys over the cluster's, should they be out of date.
+    is_trusted: bool,
     _lock: File,
 }
 
+/// What the seeds know of this node's earlier generations.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct KnownGenerations {
+    pub(crate) last: Option<u32>,
+    /// How many more there may be that they don't know.
+    pub(crate) margin: u32,
+}
+
 impl DataDir {
-    pub(crate) fn lock(path: &Path, id: u16) -> Result<Self, Error> {
+    /// Locks and reads the directory, and refuses it if it is known to be out of date.
+    pub(crate) fn open(path: &Path, id: u16, is_trusted: bool) -> Result<Self, Error> {
         let failed = || Error::failed_to(format!("open data directory {}", path.display()));
         let lock = fs::create_dir_all(path).and_then(|()| File::open(path)).map_err(failed())?;
+        lock.try_lock().map_err(|error| match error {
+            TryLockError::WouldBlock => Error::Locked(path.to_owned()),
+            TryLockError::Error(error) => failed()(error),
+        })?;
 
-        match lock.try_lock() {
-            Ok(()) => Ok(Self {
-                id,
-                generation_file: path.join(format!("node-{id}.generation")),
-                keys_file: path.join(format!("node-{id}.keys")),
-                stored: None,
-                _lock: lock,
-            }),
-            Err(TryLockError::WouldBlock) => Err(Error::Locked(path.to_owned())),
-            Err(TryLockError::Error(error)) => Err(failed()(error)),
+        let generation_file = path.join(format!("node-{id}.generation"));
+        let parsed = read(&generation_file)?.map(|text| text.parse()).transpose();
+        let mut last_generation = parsed.map_err(|_| Error::InvalidGeneration(generation_file.clone()))?;
+
+        let keys_file = path.join(format!("node-{id}.keys"));
+        let mut stored = None;
+        if fs::exists(&keys_file).map_err(Error::failed_to(format!("read {}", keys_file.display())))? {
+            let mut file = KeyFile::at(keys_file.clone());
+            let contents = file.load(id)?;
+            if let (Some(missed), false) = (contents.missed_generation, is_trusted) {
+                return Err(Error::OutOfDate(path.to_owned(), missed));
+            }
+            last_generation = last_generation.max(Some(contents.generation));
+            stored = Some((file, contents));
         }
+
+        let path = path.to_owned();
+        Ok(Self { id, path, generation_file, keys_file, last_generation, stored, is_trusted, _lock: lock })
     }
 
-    /// Reads the directory. Returns the generation in which the node last ran, if it has run here before.
-    pub(crate) fn load(&mut self) -> Result<Option<u32>, Error> {
-        let parsed = read(&self.generation_file)?.map(|text| text.parse()).transpose();
-        let last = parsed.map_err(|_| Error::InvalidGeneration(self.generation_file.clone()))?;
-        let path = &self.keys_file;
-        if !fs::exists(path).map_err(Error::failed_to(format!("read {}", path.display())))? {
-            return Ok(last);
-        }
-
-        let mut file = KeyFile::at(path.clone());
-        let (generation, records) = file.load(self.id)?;
-        if last.is_none_or(|last| last <= generation) {
-            self.stored = Some((file, records));
-            return Ok(Some(generation));
-        }
-
-        // The node has run without this file, so its values could overwrite newer ones, or revive deleted keys.
-        let aside = path.with_extension(format!("keys.{generation}.stale"));
-        fs::rename(path, &aside).map_err(Error::failed_to(format!("rename {}", path.display())))?;
-        tracing::warn!(
-            "adopting this node's keys from its peers, because their file has missed a generation; it is now {}",
-            aside.display()
-        );
-        Ok(last)
+    pub(crate) const fn has_generation(&self) -> bool {
+        self.last_generation.is_some()
     }
 
-    /// Durably stores the generation that follows `last`. Returns it, along with the stored keys.
-    pub(crate) fn begin_generation(&mut self, last: Option<u32>) -> Result<(u32, OwnKeys), Error> {
-        let generation = last.map_or(0, |last| last.saturating_add(1));
+    /// Durably stores a generation above all earlier ones. Returns it, along with the stored keys.
+    pub(crate) fn begin_generation(&mut self, known: KnownGenerations) -> Result<(u32, OwnKeys), Error> {
+        let mut stored = self.stored.take();
+        if !self.is_trusted
+            && let Some((_, stale)) = stored.take_if(|(_, keys)| Some(keys.generation) < self.last_generation)
+        {
+            self.set_aside(stale.generation)?;
+        }
+
+        let marked = stored.as_ref().and_then(|(_, contents)| contents.missed_generation);
+        let missed = known.last.filter(|_| known.last > self.last_generation).max(marked);
+        if let (Some(missed), Some((file, _)), false) = (missed, &mut stored, self.is_trusted) {
+            file.mark_out_of_date(missed);
+            return Err(Error::OutOfDate(self.path.clone(), missed));
+        }
+
+        let relies_on_seeds = missed.is_some() || self.last_generation.is_none();
+        let last = self.last_generation.max(missed);
+        let generation = match known.margin {
+            margin @ 1.. if relies_on_seeds => last.unwrap_or(0).saturating_add(margin + 1),
+            _ => last.map_or(0, |last| last.saturating_add(1)),
+        };
         if MemberState::first_of_generation(generation).generation() != generation {
             return Err(Error::GenerationsExhausted);
         }
 
         // The keys come first, so that a crash in between doesn't make them look stale.
         let path = &self.keys_file;
-        let keys = match self.stored.take() {
-            Some((mut file, records)) => {
-                file.set_owner(self.id, generation).map(|()| OwnKeys::new(file, records))
+        let keys = match stored {
+            Some((mut file, Contents { generation: used_in, mut records, .. })) => {
+                if missed.is_some() || Some(used_in) < last {
+                    tracing::warn!("trusting {}, although it is out of date", self.path.display());
+                    records.supersede(counter_floor(generation));
+                }
+                file.begin_generation(self.id, generation, &mut records).map(|()| OwnKeys::new(file, records))
             }
             None => write(path, |file| {
                 KeyFile::initialize(file.path(), self.id, generation)?;
@@ -98,6 +125,23 @@ impl DataDir {
         write(path, |file| Ok(with_line(file, &generation.to_string())?.persist(path)?))
             .map_err(Error::failed_to(format!("write {}", path.display())))?;
         Ok((generation, keys))
+    }
+
+    /// Renames a keys file without which the node has run here. Its values could overwrite newer ones, or revive
+    /// deleted keys.
+    fn set_aside(&self, generation: u32) -> Result<(), Error> {
+        let path = &self.keys_file;
+        let mut aside = path.with_extension(format!("keys.{generation}.stale"));
+        while aside.exists() {
+            aside.add_extension("stale");
+        }
+        fs::rename(path, &aside).map_err(Error::failed_to(format!("rename {}", path.display())))?;
+        tracing::warn!(
+            "adopting this node's keys from its peers, because their file has missed a generation; it is now {}, and \
+             may hold keys that they lack: to use it, rename it back and restart with `--trust-data-dir`",
+            aside.display()
+        );
+        Ok(())
     }
 }
 
@@ -130,7 +174,7 @@ fn parse_key(text: &str) -> Option<ClusterKey> {
 /// Returns a file's trimmed contents, or `None` if it doesn't exist.
 fn read(path: &Path) -> Result<Option<String>, Error> {
     let mut bytes = Vec::new();
-    match File::open(path).and_then(|file| file.take(MAX_READ_BYTES).read_to_end(&mut bytes)) {
+    match File::open(path).and_then(|file| decode(file).take(MAX_READ_BYTES).read_to_end(&mut bytes)) {
         Ok(_) => Ok(Some(String::from_utf8_lossy(&bytes).trim().to_owned())),
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
         Err(error) => Err(Error::failed_to(format!("read {}", path.display()))(error)),

@@ -28,6 +28,9 @@ pub(crate) struct Health {
     pub(crate) is_ready: bool,
     /// The address of another process with our ID and generation.
     pub(crate) duplicate: Option<SocketAddr>,
+    /// Whether a peer believes that we have left in this generation. Once its keys have expired, that is the only
+    /// trace of an earlier process.
+    pub(crate) is_said_to_have_left: bool,
 }
 
 #[derive(Clone)]
@@ -194,7 +197,7 @@ impl GuardedNode {
         }
     }
 
-    /// Tells each peer under which address we know it, and checks the addresses that peers report.
+    /// Tells each peer under which address we know it, and checks what peers report about identities.
     fn check_identity(&mut self, from: NodeId, body: &mut Body) {
         match body {
             Body::Hello(_) if self.node.status(from) == Status::Alive => {
@@ -206,28 +209,32 @@ impl GuardedNode {
             }
             Body::Updates(list) | Body::Members { updates: list, .. } => {
                 let mut updates = list.unpacked().into_owned();
-                updates.iter_mut().for_each(|update| self.check_address(update));
+                updates.iter_mut().for_each(|update| self.check_update(update));
                 *list = updates.into();
             }
             Body::Ping { updates, .. } | Body::Ack { updates, .. } => {
                 for update in updates {
-                    self.check_address(update);
+                    self.check_update(update);
                 }
             }
             _ => {}
         }
     }
 
-    /// An address can only change together with the generation, so a second one belongs to a duplicate.
-    fn check_address(&self, update: &mut Update) {
+    fn check_update(&self, update: &mut Update) {
         let known = self.node.member(update.member);
+        if known.state.generation() != update.state.generation() {
+            return;
+        }
+        if update.member == self.me && update.state.status() == Status::Left {
+            self.health.send_modify(|health| health.is_said_to_have_left = true);
+        }
+
+        // An address can only change together with the generation, so a second one belongs to a duplicate.
         let (Some(first), Some(second)) = (known.address, update.address) else { return };
         // The scope of an IPv6 address isn't gossiped.
         let is_same = (first.ip(), first.port()) == (second.ip(), second.port());
-        if is_same
-            || known.state.generation() != update.state.generation()
-            || known.state.status() != Status::Alive
-        {
+        if is_same || known.state.status() != Status::Alive {
             return;
         }
 

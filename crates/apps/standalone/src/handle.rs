@@ -12,6 +12,7 @@ use tokio::{
 use crate::{
     Error, Event, KeyValue, Member, Options, Stats, WriteError,
     driver::{Call, Driver, write_error},
+    files::KnownGenerations,
     guarded::Health,
     host::Host,
     join::Joiner,
@@ -42,26 +43,36 @@ impl Node {
     /// long as it takes, logging its progress through `tracing`.
     ///
     /// # Errors
-    /// Fails if the options are invalid, or if the address, key file or data directory can't be used.
+    /// Fails if the options are invalid, or if the address, key file or data directory can't be used. If only the seeds
+    /// know that the directory is [out of date](Error::OutOfDate), [`stopped`](Self::stopped) returns that error.
     pub async fn start(options: Options) -> Result<Self, Error> {
-        let mut host = Host::open(&options).await?;
-        let last_generation = host.data_dir.load()?;
-        if last_generation.is_none() && options.join.is_empty() && !options.new_cluster {
+        Self::launch(Host::open(&options, false).await?, options)
+    }
+
+    /// Like [`start`](Self::start), but accepts a data directory that is [out of date](Error::OutOfDate). Its values
+    /// and deletes then replace any later ones.
+    pub async fn start_trusting_data_dir(options: Options) -> Result<Self, Error> {
+        Self::launch(Host::open(&options, true).await?, options)
+    }
+
+    fn launch(host: Host, options: Options) -> Result<Self, Error> {
+        let has_generation = host.data_dir.has_generation();
+        if !has_generation && options.join.is_empty() && !options.new_cluster {
             return Err(Error::UnknownGeneration);
         }
 
         let seeds = host.seeds.clone();
         let events = broadcast::Sender::new(MAX_QUEUED_EVENTS);
         let mut driver = Driver::new(host, events.clone());
-        let needs_generation = last_generation.is_none() && !options.join.is_empty();
-        if !needs_generation {
-            driver.begin_generation(last_generation, true)?;
+        if options.join.is_empty() {
+            driver.begin_generation(KnownGenerations::default(), true)?;
         }
 
         let (discoveries, discovery_queue) = mpsc::channel(1);
         let joiner = Joiner {
             seeds,
             names: options.join.into_iter().collect(),
+            has_generation,
             may_found: options.new_cluster,
             discoveries,
             is_alone: driver.is_alone.subscribe(),
@@ -73,7 +84,7 @@ impl Node {
         let health = driver.host.guard.health.subscribe();
         tokio::spawn(async move {
             // Dropping the set cancels the task.
-            let _joining = JoinSet::from_iter([joiner.run(needs_generation)]);
+            let _joining = JoinSet::from_iter([joiner.run()]);
             report_outcome.send_replace(Some(driver.run(call_queue, discovery_queue).await));
         });
 
@@ -135,7 +146,7 @@ impl Node {
     }
 
     /// Returns all known members including this node, sorted by ID. The list is empty while the node is
-    /// asking its seeds for its generation.
+    /// asking its seeds for its last generation.
     pub async fn members(&self) -> Result<Vec<Member>, Error> {
         self.call(|driver| state::members(&driver.node)).await
     }

@@ -36,7 +36,7 @@ pub(crate) struct Host {
 }
 
 impl Host {
-    pub(crate) async fn open(options: &Options) -> Result<Self, Error> {
+    pub(crate) async fn open(options: &Options, trusts_data_dir: bool) -> Result<Self, Error> {
         options.check()?;
         let dictionary = options.dictionary.as_deref().map(files::read_dictionary).transpose()?;
         let me = NodeId(options.id.into());
@@ -50,7 +50,7 @@ impl Host {
                 .map_err(Error::failed_to(format!("create {}", options.key_file.display())))?;
         }
         let key = files::read_key(&options.key_file)?;
-        let data_dir = DataDir::lock(&options.data_dir, options.id)?;
+        let data_dir = DataDir::open(&options.data_dir, options.id, trusts_data_dir)?;
 
         let tls_failed = |error| Error::failed_to("set up TLS")(io::Error::other(error));
         let mut authority = Authority::from_key(&key).map_err(tls_failed)?;

@@ -12,7 +12,7 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use crate::{host::random, seeds::Seeds};
+use crate::{files::KnownGenerations, host::random, seeds::Seeds};
 
 /// The retry delay while this node has no peers.
 const MIN_RETRY_DELAY: Duration = Duration::from_millis(500);
@@ -25,10 +25,9 @@ const SKIPPED_GENERATIONS: u32 = 1024;
 /// Something learned from the seeds.
 pub(crate) enum Discovery {
     Generation {
-        /// The last generation in which this node may have run.
-        last: Option<u32>,
-        /// Whether there was no cluster to join.
-        is_founder: bool,
+        known: KnownGenerations,
+        /// Whether the node has run here before, or there was no cluster to join.
+        may_start_alone: bool,
     },
     Seeds(Vec<Contact>),
 }
@@ -38,14 +37,16 @@ pub(crate) enum Discovery {
 pub(crate) struct Joiner {
     pub(crate) seeds: Seeds,
     pub(crate) names: BTreeSet<String>,
+    /// Whether the data directory has a generation, which the seeds then only confirm.
+    pub(crate) has_generation: bool,
     pub(crate) may_found: bool,
     pub(crate) discoveries: mpsc::Sender<Discovery>,
     pub(crate) is_alone: watch::Receiver<bool>,
 }
 
 impl Joiner {
-    pub(crate) async fn run(self, needs_generation: bool) {
-        if needs_generation {
+    pub(crate) async fn run(self) {
+        if !self.names.is_empty() {
             let _ = self.discoveries.send(self.find_generation().await).await;
         }
 
@@ -78,13 +79,19 @@ impl Joiner {
                 log.update(&name, lookup.problems);
             }
 
-            if is_founder || answers.iter().any(|answer| answer.is_ready) {
-                let mut last = answers.iter().filter_map(|answer| answer.last_generation).max();
-                if !all_answered || answers.iter().any(|answer| !answer.is_ready || !answer.is_current) {
-                    let skipped = SKIPPED_GENERATIONS + random() as u32 % SKIPPED_GENERATIONS;
-                    last = Some(last.unwrap_or(0) + skipped);
-                }
-                return Discovery::Generation { last, is_founder };
+            let may_start_alone = is_founder || self.has_generation;
+            if may_start_alone || answers.iter().any(|answer| answer.is_ready) {
+                let is_certain =
+                    all_answered && answers.iter().all(|answer| answer.is_ready && answer.is_current);
+                let known = KnownGenerations {
+                    last: answers.iter().filter_map(|answer| answer.last_generation).max(),
+                    margin: if is_certain {
+                        0
+                    } else {
+                        SKIPPED_GENERATIONS + random() as u32 % SKIPPED_GENERATIONS
+                    },
+                };
+                return Discovery::Generation { known, may_start_alone };
             }
 
             if !std::mem::replace(&mut has_explained, true) {

@@ -16,7 +16,10 @@ use tokio::{
 };
 
 use self::records::Record;
-pub(crate) use self::{file::KeyFile, records::Records};
+pub(crate) use self::{
+    file::{Contents, KeyFile},
+    records::Records,
+};
 use crate::WriteError;
 
 /// Limit on the total size of a node's own values, which every peer holds in memory too.
@@ -170,7 +173,7 @@ impl OwnKeys {
         mut publish: impl FnMut(Write) -> Result<(), WriteError>,
     ) {
         for (request, error) in batch.undone {
-            request.answer(Err(error));
+            request.answer(Err(if outcome.is_ok() { error } else { WriteError::OutcomeUnknown }));
         }
 
         if let Err(error) = &outcome {
@@ -202,13 +205,21 @@ impl OwnKeys {
         self.records.mark_unsaved(errors.into_keys());
     }
 
-    /// Waits for any commit, and closes the file.
-    pub(crate) async fn close(&mut self) {
-        if self.is_committing() {
-            let _ = self.committed().await;
+    /// Waits for any commit, and closes the file. See [`KeyFile::mark_out_of_date`] for the argument.
+    pub(crate) async fn close(&mut self, missed_generation: Option<u32>) {
+        let batch = if self.is_committing() { self.committed().await.0 } else { Batch::default() };
+        let failed = take(&mut self.failed).into_iter().chain(batch.undone).map(|(request, _)| request);
+        for request in failed.chain(batch.requests) {
+            request.answer(Err(WriteError::OutcomeUnknown));
         }
-        let file = self.file.take();
-        let _ = spawn_blocking(move || drop(file)).await;
+
+        let Some(mut file) = self.file.take() else { return };
+        let closing = spawn_blocking(move || {
+            if let Some(generation) = missed_generation {
+                file.mark_out_of_date(generation);
+            }
+        });
+        let _ = closing.await;
     }
 }
 

@@ -64,6 +64,12 @@ pub(crate) struct NodeArgs {
     /// Directory for the node's own keys and its restart counter (its generation)
     #[arg(long, value_name = "DIR")]
     data_dir: PathBuf,
+    /// Use the data directory even if the node has since run without it
+    ///
+    /// Its values and deletes then replace any later ones. Pass this once, because it also lets the next outdated
+    /// directory through.
+    #[arg(long)]
+    trust_data_dir: bool,
     /// The cluster's secret key
     #[arg(long, value_name = "FILE")]
     key_file: PathBuf,
@@ -100,7 +106,7 @@ pub(crate) fn run(args: NodeArgs, registry: &Registry) -> Result<u8, Error> {
 
     let runtime = runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.map_err(|error| failed("failed to start the async runtime", &error))?;
-    let served = runtime.block_on(serve(options, http, &stop));
+    let served = runtime.block_on(serve(options, args.trust_data_dir, http, &stop));
     // Don't wait for a DNS lookup that hangs.
     runtime.shutdown_background();
     served.map(|()| SUCCESS)
@@ -120,10 +126,20 @@ fn settings(args: &NodeArgs, registry: &Registry) -> Result<NodeSettings, Error>
     Ok(builder.finish()?.node.get().cloned().unwrap_or_default())
 }
 
-async fn serve(options: Options, http: Option<SocketAddr>, stop: &Notify) -> Result<(), Error> {
+async fn serve(
+    options: Options,
+    trusts_data_dir: bool,
+    http: Option<SocketAddr>,
+    stop: &Notify,
+) -> Result<(), Error> {
     // Bind first, so that a taken port doesn't look like a crash to the cluster.
     let listener = http.map(listen).transpose()?;
-    let node = Node::start(options).await.map_err(|error| with_hint(&error).with_kind(ErrorKind::Input))?;
+    let started = if trusts_data_dir {
+        Node::start_trusting_data_dir(options).await
+    } else {
+        Node::start(options).await
+    };
+    let node = started.map_err(|error| with_hint(&error).with_kind(ErrorKind::Input))?;
     if let Some(listener) = listener {
         tracing::info!(address = listener.local_addr().ok().map(tracing::field::display), "serving HTTP");
         tokio::spawn(connections::serve(listener, http::routes(node.clone())));
@@ -153,25 +169,36 @@ fn listen(address: SocketAddr) -> Result<TcpListener, Error> {
 fn with_hint(error: &standalone::Error) -> Error {
     use standalone::Error::*;
 
-    let hint = match error {
+    let hints: &[&str] = match error {
         Wildcard(_) | Advertise { .. } => {
-            "pass this host's address and port to `--advertise`, with the same IP version as `--listen`"
+            &["pass this host's address and port to `--advertise`, with the same IP version as `--listen`"]
         }
-        MissingKey(_) | InvalidKey(_) => {
-            "copy the key file from another node, or let `--new-cluster` create a new one"
-        }
-        Compression(_) => "remove that setting, and pass `--dictionary FILE` to use a dictionary",
-        Locked(_) => "give each node its own `--data-dir`",
-        InvalidGeneration(_) => "delete it and start with `--join`",
-        DamagedKeys(_) | ForeignKeys(..) => {
-            "move it away and start with `--join`, so that the node adopts its keys from its peers"
-        }
-        UnknownGeneration => "pass `--join HOST:PORT`, or `--new-cluster` for the first node",
-        GenerationsExhausted => "choose another `--id`",
-        Superseded(_) | GenerationReused(_) | DuplicateId(_) => {
-            "if no other node has this `--id`, delete the data directory and restart with `--join`"
-        }
-        _ => return Error::failed(error.to_string()),
+        MissingKey(_) => &["copy the key file from another node, or let `--new-cluster` create a new one"],
+        InvalidKey(_) => &["copy the key file from another node"],
+        Compression(_) => &["remove that setting, and pass `--dictionary FILE` to use a dictionary"],
+        Locked(_) => &["give each node its own `--data-dir`"],
+        InvalidGeneration(_) => &["delete that file, which holds no keys, and start with `--join`"],
+        DamagedKeys(_) => &[
+            "restore it from a backup, which lacks any later writes that no peer has",
+            "or rename it and start with `--join`; the node then only gets the keys that its peers still have, so keep \
+             the file in case the others can be recovered",
+        ],
+        ForeignKeys(..) => &[
+            "return it to that node's data directory, named after that node's ID, because it may be the only copy of \
+             those keys",
+            "then put this node's own file back; without one, it only gets the keys that its peers still have",
+        ],
+        UnknownGeneration => &["pass `--join HOST:PORT`, or `--new-cluster` for the first node"],
+        GenerationsExhausted => &["choose another `--id`; the keys of this one stay with it"],
+        OutOfDate(..) | Superseded(_) | GenerationReused(_) | DuplicateId(_) => &[
+            "check `--data-dir`, and that no other node has this `--id`",
+            "to keep this directory's keys, restart once with `--trust-data-dir`; they replace any newer values, and \
+             keys that were deleted since then return",
+            "to keep the cluster's keys, rename the directory and restart with `--join`; the node loses the keys that \
+             no peer has, such as all that expired after it left, and only the renamed directory still has them",
+        ],
+        _ => &[],
     };
-    Error::failed(error.to_string()).hint(hint)
+    let kind = if matches!(error, OutOfDate(..)) { ErrorKind::Input } else { ErrorKind::Failed };
+    Error::failed(error.to_string()).with_kind(kind).with_hints(hints.iter().copied())
 }

@@ -255,6 +255,20 @@ fn a_node_with_the_wrong_key_neither_joins_nor_accepts_writes() {
 }
 
 #[test]
+fn a_key_file_may_have_a_byte_order_mark() {
+    let dir = tempdir().expect("a directory");
+    let seed = Process::start(dir.path(), 1, "--new-cluster").ready();
+    let key = fs::read_to_string(dir.path().join("key")).expect("a key file");
+    let marked = format!("\u{feff}{}\r\n", key.trim());
+    for (id, bytes) in
+        [(2, marked.encode_utf16().flat_map(u16::to_le_bytes).collect()), (3, marked.into_bytes())]
+    {
+        fs::write(dir.path().join("key"), bytes).expect("writable");
+        Process::join(dir.path(), id, &seed).ready();
+    }
+}
+
+#[test]
 fn rejected_requests_get_an_error_status() {
     let dir = tempdir().expect("a directory");
     let node = Process::start(dir.path(), 1, "--new-cluster");

@@ -77,6 +77,14 @@ impl Records {
         self.tombstones = KEPT_TOMBSTONES;
     }
 
+    /// Makes every record win against the writes with a counter up to this one.
+    pub(crate) fn supersede(&mut self, counter: u64) {
+        for (key, record) in &mut self.by_key {
+            record.after = counter;
+            self.unsaved.insert(key.clone());
+        }
+    }
+
     pub(super) fn has_unsaved(&self) -> bool {
         !self.unsaved.is_empty()
     }

@@ -120,6 +120,7 @@ fn write_response(outcome: Result<(), WriteError>) -> Response {
         WriteError::Full | WriteError::TooManyKeys | WriteError::Storage(_) => {
             StatusCode::INSUFFICIENT_STORAGE
         }
+        WriteError::OutcomeUnknown => StatusCode::INTERNAL_SERVER_ERROR,
         WriteError::NotReady | WriteError::Stopped => StatusCode::SERVICE_UNAVAILABLE,
     };
     (status, format!("{error}\n")).into_response()

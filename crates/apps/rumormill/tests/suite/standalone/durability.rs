@@ -5,8 +5,11 @@ use std::{fs, path::Path, thread};
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::tempdir;
 
-use super::Process;
-use crate::common::Json;
+use super::{Process, arguments};
+use crate::{
+    common::Json,
+    support::{error_message, output},
+};
 
 const KEYS_FILE: &str = "n2/node-2.keys";
 
@@ -162,6 +165,57 @@ fn a_stale_file_never_replaces_newer_writes() {
         assert_eq!(node.contents(), CHANGED);
         assert_eq!(dir.path().join("n2/node-2.keys.0.stale").exists(), misses_generation);
     }
+}
+
+#[track_caller]
+fn assert_out_of_date(node: Process) {
+    node.wait_for_line("data directory n2 is out of date");
+    node.wait_for_line("--trust-data-dir");
+    assert_eq!(node.exit_code(), Some(2));
+}
+
+/// The node runs once with an empty directory, and then gets its own back.
+#[test]
+fn a_directory_that_missed_a_generation_is_refused_until_it_is_trusted() {
+    let dir = tempdir().expect("a directory");
+    let dir = dir.path();
+    let (seed, node) = pair(dir, "");
+    drop(node);
+    fs::rename(dir.join("n2"), dir.join("real")).expect("a directory");
+    make_changes(&Process::join(dir, 2, &seed).ready());
+    let node = Process::join(dir, 2, &seed).ready();
+    seed.wait_for_contents(CHANGED);
+    drop(node);
+    fs::remove_dir_all(dir.join("n2"))
+        .and_then(|()| fs::rename(dir.join("real"), dir.join("n2")))
+        .expect("writable");
+
+    for _ in 0..4 {
+        assert_out_of_date(Process::join(dir, 2, &seed));
+    }
+    // By now, that doesn't depend on a peer.
+    assert_out_of_date(Process::start(dir, 2, ""));
+
+    let join = format!("--join {} --trust-data-dir", seed.logged_address("started"));
+    let trusted = Process::start(dir, 2, &join).ready();
+    let merged = "added=new changed=old deleted=old kept=old";
+    assert_eq!(trusted.contents(), merged);
+    seed.wait_for_contents(merged);
+    drop(trusted);
+    assert_eq!(Process::join(dir, 2, &seed).ready().contents(), merged);
+}
+
+#[test]
+fn a_locked_file_is_not_called_damaged() {
+    let dir = tempdir().expect("a directory");
+    Process::start(dir.path(), 2, "--new-cluster").put("key", "value");
+    let file = fs::File::open(dir.path().join(KEYS_FILE)).expect("a file of keys");
+    file.lock_shared().expect("the node has exited");
+
+    let message = error_message(&output(dir.path(), &arguments(2)));
+    assert!(message.contains("already open") && !message.contains("hint"), "{message}");
+    drop(file);
+    Process::start(dir.path(), 2, "").wait_for_line("started id=2 generation=1");
 }
 
 /// Starts node 2 with this file of keys, which it must refuse.
