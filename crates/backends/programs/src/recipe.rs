@@ -262,7 +262,9 @@ impl Recipe {
 
         let errors = String::from_utf8_lossy(&output.stderr);
         let fix = self.install.as_ref().map(|install| format!("install the program with `{install}`"));
-        Err(Error::input(format!("`{command}` failed: {}", errors.trim())).with_hints(fix))
+        // Quoting a whole script would bury its message.
+        let quoted = if command.trim().contains('\n') { "version" } else { command };
+        Err(Error::input(format!("`{quoted}` failed: {}", errors.trim())).with_hints(fix))
     }
 
     fn check(&self) -> Result<(), Error> {

@@ -4,6 +4,7 @@
 
 use std::{
     fs,
+    os::unix::fs::PermissionsExt,
     path::Path,
     process::Stdio,
     thread,
@@ -251,4 +252,41 @@ fn standalone_nodes_send_as_much_as_simulated_ones() {
         real.number(metric::CPU_PER_NODE) > 0.0 && real.number(metric::MEMORY_PER_NODE) > 1e6,
         "{real:?}"
     );
+}
+
+#[test]
+#[ignore = "requires privileges and extra packages; run by .ci/run"]
+fn cassandra_starts_only_on_a_supported_java() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let home = dir.path().join("java home");
+    let java = home.join("bin/java");
+    fs::create_dir_all(home.join("bin")).expect("writable");
+    fs::write(dir.path().join("cassandra-all-5.0.9.jar"), "").expect("writable");
+
+    for (version, is_supported) in [("25.0.3", false), ("1.8.0_411", false), ("11.0.30", true), ("17", true)]
+    {
+        let script = format!(
+            "#!/bin/sh\n[ \"$1\" = -version ] || {{ echo fake node started; exit 1; }}\n\
+             echo 'Picked up JAVA_TOOL_OPTIONS: -Dversion=\"17.0\"' >&2\n\
+             echo 'openjdk version \"{version}\"' >&2\n"
+        );
+        fs::write(&java, script).expect("writable");
+        fs::set_permissions(&java, fs::Permissions::from_mode(0o755)).expect("the file exists");
+
+        for subcommand in ["run --preset crash --nodes 3", "check"] {
+            let mut command = clean_command(binary());
+            command.args(subcommand.split(' ')).args(["--program", "cassandra"]).current_dir(dir.path());
+            command.env("JAVA_HOME", &home).env("CASSANDRA_JARS", dir.path()).env("TMPDIR", dir.path());
+            let output = command.output().expect("the binary runs");
+            let printed = String::from_utf8_lossy(&output.stderr);
+            assert_eq!(printed.contains("fake node started"), is_supported, "{printed}");
+            if !is_supported {
+                assert_eq!(output.status.code(), Some(2), "{printed}");
+                assert!(
+                    [version, "11 or 17", "JAVA_HOME"].iter().all(|part| printed.contains(part)),
+                    "{printed}"
+                );
+            }
+        }
+    }
 }

@@ -15,6 +15,7 @@ use crate::terminal::{interruption, output};
 /// fails.
 pub(crate) fn check(given: &str, json: bool) -> Result<(), Error> {
     let (name, recipe) = Recipe::load(&protocol(given))?;
+    recipe.query_version()?;
     let warnings = recipe.warnings();
     let logs = tempfile::Builder::new()
         .prefix(&format!("rumormill-check-{name}-"))
