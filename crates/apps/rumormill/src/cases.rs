@@ -209,7 +209,8 @@ fn name_external_code(variants: &mut [Variant]) -> Result<(), Error> {
 fn library_name(command: &str) -> String {
     // The name is published with the result, so it must not come from an option's value, which may be a
     // secret.
-    let words: Vec<_> = command.split_whitespace().filter(|word| !word.contains('=')).collect();
+    let command = rumormill_library::redact_command(command);
+    let words: Vec<_> = command.split_whitespace().filter(|word| !word.contains(['=', '@'])).collect();
     let is_operand = |&index: &usize| {
         let is_value = index > 0 && words[index - 1].starts_with('-') && !Path::new(words[index]).is_file();
         !words[index].starts_with('-') && !is_value

@@ -20,7 +20,7 @@ use itertools::Itertools;
 use rumormill_coordinator::INITIAL_WRITE;
 use rumormill_protocol::{Dot, Event, Key, NodeId, RejectReason, Time};
 use smart_default::SmartDefault;
-use tracing::debug;
+use tracing::{debug, trace};
 
 use crate::{
     host::VirtualHost,
@@ -70,6 +70,7 @@ impl RunContext {
         let host = &self.hosts[id.index()];
         let line = values.fill(command);
         let body = values.write.as_ref().map_or(&[][..], |write| &write.body);
+        trace!(node = host.name, "running {:.200}", self.reader.secrets.hide(&line));
         let response = run_command(host, Path::new(&values.directory), &values.environment, &line, body);
         if let Err(error) = &response {
             // Keep the note short, because our errors quote only the tail of the log.

@@ -19,7 +19,7 @@ use nix::{
     unistd::Pid,
 };
 use parking_lot::Mutex;
-use tracing::{debug, trace};
+use tracing::debug;
 
 use crate::host::VirtualHost;
 
@@ -123,7 +123,6 @@ pub(crate) fn run_command(
     line: &str,
     body: &[u8],
 ) -> io::Result<String> {
-    trace!(node = host.name, "running {line:.200}");
     if let Some((port, text)) = line.strip_prefix("tcp ").and_then(|rest| rest.split_once(' ')) {
         let port = port.parse().map_err(io::Error::other)?;
         return host.run_inside(|| request_over_tcp(port, text));

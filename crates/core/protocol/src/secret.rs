@@ -1,6 +1,8 @@
 //! Recognizes credentials among the settings of a library or program, which accept keys of any name.
 
-use std::cmp::Reverse;
+use std::{cmp::Reverse, sync::LazyLock};
+
+use regex_lite::{Captures, NoExpand, Regex, RegexBuilder};
 
 /// Stands in for a credential.
 pub const REDACTED: &str = "<redacted>";
@@ -20,6 +22,40 @@ const OTHER_MEANINGS: &str = "by cache first hash hot initial last max min parti
 
 /// Values that only switch a feature on or off.
 const SWITCHES: &str = "false none off on true";
+
+/// A shorter part of a setting would match all over a library's output.
+const MIN_PART_BYTES: usize = 4;
+
+/// A character as JSON, a programming language, a URL or HTML may escape it.
+const ESCAPE: &str =
+    r"\\+(?:u\{\w+\}|[uU][[:xdigit:]]{4,8}?|x[[:xdigit:]]{2}|[0-7]{3}|.)|%[[:xdigit:]]{2}|&#?\w+;";
+
+/// The start of a URL, and its user information. A password may contain anything but the start of another URL.
+static URL_LOGIN: LazyLock<Regex> =
+    LazyLock::new(|| compile(r"(?is)(:\\*/\\*/|%3A%2F%2F)((?:[^:]|:[^/]|:/[^/])+:?)(@|%40)"));
+/// `user:password@` without a URL around it.
+static BARE_LOGIN: LazyLock<Regex> = LazyLock::new(|| compile(r#"()([^\s,=/<"']*:[^\s,</\\"'][^,<]*)(@)"#));
+/// A name that a value follows: of a field, an XML element or an option, or the start of an HTTP credential.
+static NAME: LazyLock<Regex> = LazyLock::new(|| {
+    compile(
+        r#"(?i)([\w./-]+)(?:\\*["']|%22)?\s*(?:[=:]|%3[AD])|<(\w+)>|\B(-[\w-]+)\s+|(authorization)\\*["']|\bbearer\s+"#,
+    )
+});
+/// The value at the start of a text, without its quotes or the name of an authentication scheme.
+static VALUE: LazyLock<Regex> = LazyLock::new(|| {
+    compile(
+        r#"(?i)^[\s,\[]*(?:"((?:\\.|[^"\\])*)"|\\+"(.*?)\\+"|'([^']*)'|(?:(?:basic|bearer|token)\s+)?([^\s,;&<}"']*))"#,
+    )
+});
+
+fn compile(pattern: &str) -> Regex {
+    RegexBuilder::new(pattern).size_limit(usize::MAX).build().expect("the pattern is valid")
+}
+
+/// The text of the first group that took part in a match.
+fn first_group<'a>(found: &Captures<'a>) -> Option<&'a str> {
+    found.iter().skip(1).flatten().next().map(|group| group.as_str())
+}
 
 fn is_among(word: &str, list: &str) -> bool {
     list.split(' ').any(|known| known == word)
@@ -45,66 +81,107 @@ pub fn is_secret(name: &str) -> bool {
         || prefixes.any(|prefix| !is_among(if prefix.is_empty() { previous } else { prefix }, OTHER_MEANINGS))
 }
 
+fn is_switch(value: &str) -> bool {
+    let mut items = value.split(',').map(|item| item.trim_matches([' ', '"', '\'', '[', ']']));
+    items.all(|item| item.is_empty() || is_among(item, SWITCHES))
+}
+
 /// The value of a setting, without credentials.
 pub fn redact_value(name: &str, value: &str) -> String {
-    let mut items = value.split(',').map(|item| item.trim_matches([' ', '"', '\'', '[', ']']));
-    let is_switch = items.all(|item| item.is_empty() || is_among(item, SWITCHES));
-    if is_secret(name) && !is_switch { REDACTED.to_owned() } else { redact(value) }
+    if is_secret(name) && !is_switch(value) { REDACTED.to_owned() } else { redact(value) }
 }
 
-/// Removes credentials from a text that may have `name=value` pairs, lists and URLs. A secret's value takes the
+/// Removes credentials from a text that may have fields, options, headers, lists and URLs. A secret's value takes the
 /// rest of the text with it.
 pub fn redact(text: &str) -> String {
-    let text = without_url_logins(text);
-    let mut redacted = String::new();
-    let mut rest = text.as_str();
-    for part in text.split_inclusive([',', '=']) {
-        rest = &rest[part.len()..];
-        // In a URL, the names follow the path.
-        let name = part.strip_suffix('=').and_then(|name| name.rsplit(['?', '&']).next());
-        if let Some(name) = name.filter(|name| is_secret(name) && !name.contains('/')) {
-            return redacted + part + &redact_value(name, rest);
-        }
-        redacted += &without_login(part);
-    }
-    redacted
+    let text = without_logins(text, &mut Vec::new());
+    let first = secret_values(&text).next();
+    first.map_or_else(|| text.clone(), |(start, _)| format!("{}{REDACTED}", &text[..start]))
 }
 
-/// A URL's password may contain anything.
-fn without_url_logins(text: &str) -> String {
-    let mut pieces = text.split("://");
-    let first = pieces.next().unwrap_or_default().to_owned();
-    pieces.fold(first, |text, rest| format!("{text}://{}", without_login(rest)))
+/// Replaces the logins in a text, and adds them to `logins`.
+fn without_logins(text: &str, logins: &mut Vec<String>) -> String {
+    if !text.contains(['@', '%']) {
+        return text.to_owned();
+    }
+    let mut replace = |found: &Captures<'_>| {
+        // As in `https://example.com/@scope`.
+        let is_path = found[2]
+            .split_once('/')
+            .is_some_and(|(host, _)| host.contains('.') && !host.contains([':', '@']));
+        if is_path {
+            return found[0].to_owned();
+        }
+        logins.push(found[2].to_owned());
+        format!("{}{REDACTED}{}", &found[1], &found[3])
+    };
+    let text = URL_LOGIN.replace_all(text, &mut replace);
+    BARE_LOGIN.replace_all(&text, replace).into_owned()
 }
 
-/// Redacts the start of `user:password@host`.
-fn without_login(text: &str) -> String {
-    match text.rsplit_once('@') {
-        Some((login, host)) if login.split("://").last().is_some_and(|login| login.contains(':')) => {
-            format!("{REDACTED}@{host}")
+/// The values that follow the name of a credential: where each starts, and its likely extent.
+fn secret_values(text: &str) -> impl Iterator<Item = (usize, &str)> {
+    NAME.captures_iter(text).filter_map(|found| {
+        // A name with a slash is a path or the host of a URL.
+        if first_group(&found).is_some_and(|name| !is_secret(name) || name.contains('/')) {
+            return None;
         }
-        _ => text.to_owned(),
-    }
+        let start = found.get(0)?.end();
+        let value = first_group(&VALUE.captures(&text[start..])?)?;
+        // After `=`, a list of values to sweep may go on with a credential.
+        let is_harmless = is_switch(&text[start..]) || !found[0].ends_with('=') && is_among(value, SWITCHES);
+        (!is_harmless).then_some((start, value))
+    })
 }
 
 /// The credentials that a library or program was given, and may repeat in its output.
 #[derive(Clone, Debug, Default)]
-pub struct Secrets(Vec<String>);
+pub struct Secrets(Option<Regex>);
 
 impl Secrets {
     /// Picks the credentials from settings, given as names and values.
     pub fn among<'a>(settings: impl IntoIterator<Item = (&'a String, &'a String)>) -> Self {
-        let secrets = settings.into_iter().filter(|(name, value)| redact_value(name, value) != **value);
-        let mut values: Vec<_> = secrets.map(|(_, value)| value.clone()).collect();
+        let mut secrets = Vec::new();
+        for (_, value) in settings.into_iter().filter(|(name, value)| redact_value(name, value) != **value) {
+            // A program that has parsed the value may print any part of it.
+            let mut parts = Vec::from_iter(secret_values(value).map(|(_, part)| part.to_owned()));
+            without_logins(value, &mut parts);
+            let pieces = parts.iter().flat_map(|part| part.split([':', ' ']).chain([part.as_str()]));
+            secrets.extend(
+                pieces
+                    .filter(|piece| piece.len() >= MIN_PART_BYTES)
+                    .chain([value.as_str()])
+                    .map(str::to_owned),
+            );
+        }
         // One may contain another.
-        values.sort_by_key(|value| Reverse(value.len()));
-        Self(values)
+        secrets.sort_by_key(|secret| Reverse(secret.len()));
+        let patterns = Vec::from_iter(secrets.iter().map(|secret| however_escaped(secret)));
+        Self((!patterns.is_empty()).then(|| compile(&patterns.join("|"))))
     }
 
-    /// Replaces each of them in a text.
+    /// Replaces each of them in a text, also if it is escaped.
     pub fn hide(&self, text: &str) -> String {
-        self.0.iter().fold(text.to_owned(), |text, secret| text.replace(secret, REDACTED))
+        self.0
+            .as_ref()
+            .map_or(text.into(), |secrets| secrets.replace_all(text, NoExpand(REDACTED)))
+            .into_owned()
     }
+}
+
+/// A pattern for a text in which escapes may have been added or resolved. They never affect ASCII letters and digits.
+fn however_escaped(text: &str) -> String {
+    static SPECIAL: LazyLock<Regex> = LazyLock::new(|| compile(&format!("({ESCAPE})|[^[:alnum:]]")));
+    let escapable = |letter: char| match letter {
+        _ if letter.is_ascii_alphanumeric() => letter.to_string(),
+        // An escape can stand for one byte of a character, and forms encode a space as `+`.
+        _ => format!(r"(?:{}|(?:{ESCAPE})+|\+)", regex_lite::escape(&letter.to_string())),
+    };
+    let pattern = SPECIAL.replace_all(text, |found: &Captures<'_>| {
+        let written: String = found[0].chars().map(escapable).collect();
+        if found.get(1).is_some() { format!("(?:{written}|(?:{ESCAPE})+|.)") } else { written }
+    });
+    pattern.into_owned()
 }
 
 #[cfg(test)]
@@ -136,6 +213,32 @@ mod tests {
         assert_eq!(secrets.hide("abcdef abc"), "<redacted> <redacted>");
     }
 
+    /// The escaped copies are those of Python's `json.dumps`, `repr`, `urllib.parse` and `html.escape`.
+    #[test]
+    fn escaped_copies_and_parsed_parts_are_hidden() {
+        for (name, value, copies) in [
+            (
+                "password",
+                r#"pä"s\w 0/'d"#,
+                &[
+                    r#"p\u00e4\"s\\w 0/'d"#,
+                    r#"p\\u00e4\\\"s\\\\w 0/'d"#,
+                    r#"p\xc3\xa4"s\\w 0/\'d"#,
+                    "p%C3%A4%22s%5Cw+0%2F%27d",
+                    r"pä&quot;s\w 0/&#x27;d",
+                ][..],
+            ),
+            ("url", "https://ada:p%40ss@host", &["p@ss", "p%40ss", "p%2540ss", "ada:p%40ss"]),
+            ("headers", "Authorization: Bearer abcdef", &["abcdef"]),
+            ("config", r#"{"user": "a", "password": "ab\"c d"}"#, &[r#"ab"c d"#]),
+        ] {
+            let secrets = Secrets::among([(&name.to_owned(), &value.to_owned())]);
+            for copy in copies.iter().chain([&value]) {
+                assert_eq!(secrets.hide(&format!("got {copy}, host")), "got <redacted>, host", "{copy}");
+            }
+        }
+    }
+
     #[test]
     fn credentials_are_removed_wherever_they_stand() {
         for (text, expected) in [
@@ -146,7 +249,23 @@ mod tests {
             ("node.url=https://ada:a=b,c@d@host", "node.url=https://<redacted>@host"),
             ("node.dsn=ada:abc@host", "node.dsn=<redacted>@host"),
             ("node.url=https://host/a?b=c&token=d", "node.url=https://host/a?b=c&token=<redacted>"),
-            ("ssh://me@a:22,ssh://me@b", "ssh://me@a:22,ssh://me@b"),
+            ("https://abc@a:22,redis://:abc@b", "https://<redacted>@a:22,redis://<redacted>@b"),
+            ("https://a/c+d@host https://abc:@host", "https://<redacted>@host https://<redacted>@host"),
+            (r"https:\/\/abc@host", r"https:\/\/<redacted>@host"),
+            ("to=https%3A%2F%2Fabc%40host", "to=https%3A%2F%2F<redacted>%40host"),
+            ("node.headers=Authorization: Basic abc", "node.headers=Authorization:<redacted>"),
+            (r#"[["Authorization", "abc"]]"#, r#"[["Authorization"<redacted>"#),
+            ("node.login=Bearer abc", "node.login=Bearer <redacted>"),
+            (r#"{"db": {"password": "abc"}}"#, r#"{"db": {"password":<redacted>"#),
+            (r#""{\"api_key\":\"abc\"}""#, r#""{\"api_key\":<redacted>"#),
+            ("<db><password>abc</password></db>", "<db><password><redacted>"),
+            ("Server=a;Pwd=abc", "Server=a;Pwd=<redacted>"),
+            ("node.args=--fast --api-key abc", "node.args=--fast --api-key <redacted>"),
+            ("https://example.com/@scope?to=a@b", "https://example.com/@scope?to=a@b"),
+            (
+                r#"{"encrypt": false, "mail": "a@b", "url": "http://auth:80"}"#,
+                r#"{"encrypt": false, "mail": "a@b", "url": "http://auth:80"}"#,
+            ),
             ("node.encrypt=true,false", "node.encrypt=true,false"),
             ("key = \"\"", "key = \"\""),
             ("node.key_count=8,16", "node.key_count=8,16"),

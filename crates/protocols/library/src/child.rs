@@ -24,6 +24,7 @@ use nix::{
     unistd::Pid,
 };
 use parking_lot::Mutex;
+use rumormill_protocol::secret::redact_value;
 use tracing::{debug, info};
 
 use crate::InterruptCheck;
@@ -94,13 +95,28 @@ pub(crate) enum ReadError {
     Interrupted,
 }
 
+/// The words of a shell command, each with the option that it may be the value of.
+pub(crate) fn arguments(command: &str) -> Vec<(String, String)> {
+    let words = shlex::split(command).unwrap_or_else(|| vec![command.to_owned()]);
+    let options =
+        words.iter().map(|word| if word.starts_with('-') && !word.contains('=') { word } else { "" });
+    [""].into_iter().chain(options).map(str::to_owned).zip(words.clone()).collect()
+}
+
+/// A library's command without its credentials.
+pub fn redact_command(command: &str) -> String {
+    let arguments = arguments(command);
+    let words = Vec::from_iter(arguments.iter().map(|(option, word)| redact_value(option, word)));
+    if words.iter().eq(arguments.iter().map(|(_, word)| word)) { command.to_owned() } else { words.join(" ") }
+}
+
 impl ChildProcess {
     /// Starts a command in a shell.
     pub(crate) fn start(command: &str, interrupted: InterruptCheck) -> io::Result<Self> {
         let mut shell = Command::new("sh");
         shell.args(["-c", &format!("exec {command}")]).process_group(0);
         let mut child = shell.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
-        info!(pid = child.id(), "started the library {command}");
+        info!(pid = child.id(), "started the library {}", redact_command(command));
         GROUPS.lock().insert(child.id().cast_signed());
 
         let input = child.stdin.take();

@@ -12,7 +12,7 @@ mod process;
 
 use std::{sync::Arc, time::Duration};
 
-pub use child::kill_all;
+pub use child::{kill_all, redact_command};
 use node::{LibraryConfig, LibraryNode};
 pub use process::Purpose;
 use process::{Adapter, Greeting};

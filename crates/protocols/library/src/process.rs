@@ -18,7 +18,7 @@ use tracing::debug;
 
 use crate::{
     InterruptCheck,
-    child::{ChildProcess, ExitReport, ReadError},
+    child::{ChildProcess, ExitReport, ReadError, arguments, redact_command},
     lines::{LibraryLine, NodeOutput, parse},
 };
 
@@ -149,7 +149,7 @@ impl LibraryProcess {
             None => match ChildProcess::start(command, Arc::clone(&adapter.interrupted)) {
                 Ok(child) => Some(child),
                 Err(error) => {
-                    let message = format!("failed to start library `{command}`: {error}");
+                    let message = format!("failed to start library `{}`: {error}", redact_command(command));
                     failure = Some(Error::failed(message));
                     None
                 }
@@ -160,7 +160,9 @@ impl LibraryProcess {
             adapter: Arc::clone(adapter),
             child,
             nodes,
-            secrets: Secrets::among(settings.iter().map(|(name, value)| (name, value))),
+            secrets: Secrets::among(
+                settings.iter().chain(&arguments(command)).map(|(name, value)| (name, value)),
+            ),
             now: Time::ZERO,
             has_input: false,
             stalled_responses: 0,
@@ -283,7 +285,7 @@ impl LibraryProcess {
         let ExitReport { status, last_lines } =
             self.child.take().map(ChildProcess::finish).unwrap_or_default();
 
-        let mut message = format!("library `{}` {why}", self.adapter.command);
+        let mut message = format!("library `{}` {why}", redact_command(&self.adapter.command));
         if let (RuntimeFailureKind::Crash(exit_status), Some(status)) = (&mut kind, status) {
             message += &format!(" ({status})");
             *exit_status = Some(status);

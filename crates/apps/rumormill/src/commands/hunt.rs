@@ -179,7 +179,9 @@ fn file_name(index: usize) -> String {
 /// replay was interrupted or the library fails.
 fn next_steps(args: &HuntArgs, smallest: &Finding, result: Option<&Run>, path: &Path) -> String {
     let path = path.display();
-    let library = args.library.as_ref().map_or_else(String::new, |library| format!(" --library {library:?}"));
+    let library = args.library.as_deref().map_or_else(String::new, |library| {
+        format!(" --library {:?}", rumormill_library::redact_command(library))
+    });
     let repeat = format!("\nRerun: rumormill run {path}.toml{library}\n");
 
     if let Some(failure) = &smallest.failure {

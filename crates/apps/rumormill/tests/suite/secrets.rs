@@ -108,3 +108,41 @@ fn errors_do_not_quote_it() {
         assert!(!run(dir, &arguments).status.success(), "{arguments}");
     }
 }
+
+/// The library repeats its arguments and settings as Python and JSON quote them, and then crashes or runs.
+#[test]
+fn secrets_within_values_and_commands_are_hidden_too() {
+    let dir = with_adapter();
+    let dir = dir.path();
+    let adapter = fs::read_to_string(dir.join("adapter.py")).expect("readable");
+    let echo = "import json, sys; said = [sys.argv, rumormill.settings]; \
+                assert not rumormill.settings.get('crash'), (said, json.dumps(said)); self.beats = 0";
+    fs::write(dir.join("adapter.py"), adapter.replace("self.beats = 0", echo)).expect("writable");
+
+    let settings = [
+        "url=https://$1@host/x",
+        "cache=redis://:$2@host",
+        "headers=Authorization: Bearer $3",
+        r#"config='{"db": {"password": "$4"}}'"#,
+        r#"nested='"{\"api_key\": \"$5\"}"'"#,
+        "dsn=Server=db;Pwd=$6",
+        "args=--api-key $7",
+        r#"password=ä"\$8"#,
+        &format!("encrypt_key={}", &SECRET[..6]),
+    ];
+    let library = "env TOKEN=$9 python3 adapter.py --password 'a $10' --url=https://$11@host";
+    let fill = |text: &str| text.replace('$', &SECRET[6..]);
+
+    for (last, code) in [("--threshold undelivered<=1000", 0), ("--set node.crash=yes", 5)] {
+        let mut command =
+            command(dir, &format!("run {SMALL} {last} --overwrite --out out/a --junit out/a.xml -vv"));
+        command.args(["--library", &fill(library)]);
+        command.args(settings.map(|setting| format!("--set=node.{}", fill(setting))));
+        let output = command.output().expect("the binary runs");
+        let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+
+        assert_eq!(output.status.code(), Some(code), "{printed}");
+        assert!(printed.contains("python3 adapter.py") && !printed.contains(&SECRET[6..]), "{printed}");
+        assert_no_secret(&dir.join("out"));
+    }
+}
