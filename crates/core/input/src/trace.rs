@@ -14,7 +14,7 @@ mod spool;
 mod tests;
 mod window;
 
-use std::{collections::HashMap, fs::File, io::Read, path::Path, time::Duration};
+use std::{borrow::Cow, collections::HashMap, fs::File, io::Read, path::Path, time::Duration};
 
 use ring::digest::{Context, SHA256};
 use rumormill_protocol::{Error, format_count};
@@ -96,10 +96,12 @@ fn parse(file: impl Read) -> Result<Recording, Error> {
 
     let ignored = rows::read(decode(decompress(file)?), &mut |row, line| {
         let event = Event::parse(row, line, &mut clock)?;
-        let normal_form = event.node.nfkc().flat_map(char::to_lowercase).collect();
-        let (spelling, last_change) = nodes.entry(normal_form).or_insert_with(|| (event.node.clone(), None));
-        if *spelling != event.node {
-            let [one, other] = [&event.node, spelling].map(|name| name.escape_default());
+        let name = &event.node;
+        let normal = if name.is_ascii() { name.into() } else { Cow::from_iter(name.nfkc()) };
+        let (spelling, last_change) =
+            nodes.entry(normal.to_lowercase()).or_insert_with(|| (name.clone(), None));
+        if spelling != name {
+            let [one, other] = [name, spelling].map(|name| name.escape_default());
             let problem = format!("nodes \"{one}\" and \"{other}\" differ only in case or Unicode form");
             return Err(Error::input(problem).hint("spell them alike, or give one of them another name"));
         }

@@ -40,20 +40,20 @@ impl Dialect {
 
     /// Whether a quoted cell of a row goes on after its closing quote, which the parser would accept.
     pub(crate) fn has_text_after_quote(self, source: &[u8]) -> bool {
-        let separator = char::from(self.separator);
-        let source = String::from_utf8_lossy(source);
-        let mut cell = source.trim_start_matches('\n');
+        let mut cell = source;
         loop {
             let mut rest = cell;
             // A doubled quote closes the cell and opens it again.
-            while let Some((_, after)) = rest.strip_prefix('"').and_then(|inside| inside.split_once('"')) {
-                rest = after;
+            while let [b'"', inside @ ..] = rest {
+                rest = inside.splitn(2, |byte| *byte == b'"').nth(1).unwrap_or_default();
             }
-            let Some((text, next)) = rest.split_once([separator, '\n']) else { return false };
-            if cell.starts_with('"') && !text.trim().is_empty() {
+            let Some(end) = rest.iter().position(|byte| [self.separator, b'\n'].contains(byte)) else {
+                return false;
+            };
+            if end > 0 && cell[0] == b'"' && !String::from_utf8_lossy(&rest[..end]).trim().is_empty() {
                 return true;
             }
-            cell = next;
+            cell = &rest[end + 1..];
         }
     }
 

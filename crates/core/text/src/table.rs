@@ -97,16 +97,17 @@ impl<R: Read> Table<R> {
 
         let length = (self.reader.position().byte() - start.byte()) as usize;
         let (_, lines) = self.reader.get_mut().get_mut();
-        let source = Vec::from_iter(lines.pending.drain(..length));
+        let source = &lines.pending.make_contiguous()[..length];
         // The parser skips empty lines.
         let line = next_line + source.iter().take_while(|byte| **byte == b'\n').count() as u64;
 
         let at_line = |error: Error| error.context(format!("line {line}"));
-        if lines.is_past_end || source.contains(&b'"') && self.dialect.has_text_after_quote(&source) {
+        if lines.is_past_end || source.contains(&b'"') && self.dialect.has_text_after_quote(source) {
             let problem = if lines.is_past_end { "unclosed quote" } else { "text follows a closing quote" };
             let hint = r#"quote the whole cell, and double each quote inside it: "" instead of " or \""#;
             return Err(at_line(Error::input(problem).hint(hint)));
         }
+        lines.pending.drain(..length);
         Ok(Some((line, StringRecord::from_byte_record(record).map_err(|_| at_line(not_utf8()))?)))
     }
 }
