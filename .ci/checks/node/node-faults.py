@@ -267,6 +267,20 @@ def backup(lab):
 
 
 @case
+def backupcut(lab):
+    """Starts that reach no peer don't make a backup look current."""
+    restore_backup(lab, Node.leave, restarts=1)
+    cut([1], [2, 3])
+    for _ in range(3):
+        node = lab.launch(1, lab.nodes)
+        lab.wait_for("node 1 to start", lambda node=node: node.generation is not None)
+        node.kill()
+    heal()
+    lab.expect_refusal(1, "out of date")
+    choose_cluster(lab, 1)
+
+
+@case
 def backupnoseeds(lab, stop=Node.kill):
     """The node has no seeds to ask, so it only learns the truth when its peers find it."""
     restore_backup(lab, stop, restarts=1)

@@ -12,7 +12,7 @@ use std::{
 
 use rumormill_coordinator::{Interrupted, Registry, SpecialNodes, Variant};
 use rumormill_protocol::{Error, ErrorKind, RuntimeFailure, RuntimeFailureKind, Subject, Time};
-use rumormill_results::Run;
+use rumormill_results::{Run, code};
 use rumormill_scenario::ScenarioBuilder;
 use rumormill_sim::simulate_each;
 use tracing::{debug, info};
@@ -177,6 +177,10 @@ impl TrialRunner<'_> {
 
     fn record(&mut self, id: RunId, run: Result<Run, Error>) -> Result<(), StopReason> {
         let error = match run {
+            Ok(variant) if variant.verdict.has(code::OVERSIZED_STATE) => {
+                let error = Error::input("the state exceeds the 20 MiB that memberlist accepts");
+                return Err(error.hint("use fewer or smaller values").into());
+            }
             Ok(variant) => {
                 let required_writes = self.tested[id.case_index].case.required_writes(&self.subject);
                 let violated =

@@ -47,6 +47,8 @@ pub(crate) struct Driver {
     /// Until the generation is known, a placeholder that only resets the previous generation's connections.
     pub(crate) node: QuicNode,
     generation: u32,
+    /// Whether the generation has yet to be stored, which must precede our first message to a peer.
+    is_provisional: bool,
     pub(crate) is_alone: watch::Sender<bool>,
     events: broadcast::Sender<Event>,
     keys: OwnKeys,
@@ -69,6 +71,7 @@ impl Driver {
             node: host.new_node(host.clock.now(), 0, false),
             host,
             generation: 0,
+            is_provisional: false,
             is_alone: watch::Sender::new(true),
             events,
             keys: OwnKeys::default(),
@@ -78,14 +81,21 @@ impl Driver {
         }
     }
 
-    /// Stores the next generation, and then starts the node in it.
+    /// Starts the node in its next generation.
+    ///
+    /// If no seed has confirmed the data directory, storing the generation waits until the node uses it. Otherwise a few
+    /// starts that reach nobody would make a backup look current.
     pub(crate) fn begin_generation(
         &mut self,
         known: KnownGenerations,
         may_start_alone: bool,
     ) -> Result<(), Error> {
-        let (generation, keys) = self.host.data_dir.begin_generation(known)?;
-        self.keys = keys;
+        let generation = self.host.data_dir.choose_generation(known)?;
+        self.is_provisional = known.is_unanswered;
+        if !self.is_provisional {
+            self.keys = self.host.data_dir.store_generation(generation)?;
+        }
+
         let now = self.host.clock.now();
         self.generation = generation;
         self.node = self.host.new_node(now, generation, may_start_alone);
@@ -287,13 +297,18 @@ impl Driver {
     async fn transmit(&mut self, now: Time, packet: &mut Vec<u8>) -> Result<(), Error> {
         loop {
             let transmit = self.node.poll_transmit(now, packet);
+            let health = *self.host.guard.health.borrow();
+            if self.is_provisional && (health.has_connected || health.has_caught_up) {
+                self.keys = self.host.data_dir.store_generation(self.generation)?;
+                self.is_provisional = false;
+            }
 
             // SWIM refutes any claim about a node by outbidding it. If that took us into another generation,
             // the ID has a new owner, and the refutation must not be sent.
             if self.node.view().generation_of(self.host.me) > self.generation {
                 return Err(Error::Superseded(self.generation));
             }
-            if self.leaving.is_none() && self.host.guard.health.borrow().is_said_to_have_left {
+            if self.leaving.is_none() && health.is_said_to_have_left {
                 return Err(Error::GenerationReused(self.generation));
             }
 

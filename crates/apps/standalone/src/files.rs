@@ -41,6 +41,8 @@ pub(crate) struct KnownGenerations {
     pub(crate) last: Option<u32>,
     /// How many more there may be that they don't know.
     pub(crate) margin: u32,
+    /// Whether there are seeds, but none has answered.
+    pub(crate) is_unanswered: bool,
 }
 
 impl DataDir {
@@ -77,8 +79,8 @@ impl DataDir {
         self.last_generation.is_some()
     }
 
-    /// Durably stores a generation above all earlier ones. Returns it, along with the stored keys.
-    pub(crate) fn begin_generation(&mut self, known: KnownGenerations) -> Result<(u32, OwnKeys), Error> {
+    /// Returns a generation above all earlier ones, unless the directory is out of date.
+    pub(crate) fn choose_generation(&mut self, known: KnownGenerations) -> Result<u32, Error> {
         let mut stored = self.stored.take();
         if !self.is_trusted
             && let Some((_, stale)) = stored.take_if(|(_, keys)| Some(keys.generation) < self.last_generation)
@@ -103,14 +105,22 @@ impl DataDir {
             return Err(Error::GenerationsExhausted);
         }
 
+        if let Some((_, contents)) = &mut stored
+            && (missed.is_some() || Some(contents.generation) < last)
+        {
+            tracing::warn!("trusting {}, although it is out of date", self.path.display());
+            contents.records.supersede(counter_floor(generation));
+        }
+        self.stored = stored;
+        Ok(generation)
+    }
+
+    /// Durably stores the chosen generation, and returns the stored keys.
+    pub(crate) fn store_generation(&mut self, generation: u32) -> Result<OwnKeys, Error> {
         // The keys come first, so that a crash in between doesn't make them look stale.
         let path = &self.keys_file;
-        let keys = match stored {
-            Some((mut file, Contents { generation: used_in, mut records, .. })) => {
-                if missed.is_some() || Some(used_in) < last {
-                    tracing::warn!("trusting {}, although it is out of date", self.path.display());
-                    records.supersede(counter_floor(generation));
-                }
+        let keys = match self.stored.take() {
+            Some((mut file, Contents { mut records, .. })) => {
                 file.begin_generation(self.id, generation, &mut records).map(|()| OwnKeys::new(file, records))
             }
             None => write(path, |file| {
@@ -124,7 +134,7 @@ impl DataDir {
         let path = &self.generation_file;
         write(path, |file| Ok(with_line(file, &generation.to_string())?.persist(path)?))
             .map_err(Error::failed_to(format!("write {}", path.display())))?;
-        Ok((generation, keys))
+        Ok(keys)
     }
 
     /// Renames a keys file without which the node has run here. Its values could overwrite newer ones, or revive
@@ -138,8 +148,13 @@ impl DataDir {
         fs::rename(path, &aside).map_err(Error::failed_to(format!("rename {}", path.display())))?;
         tracing::warn!(
             "adopting this node's keys from its peers, because their file has missed a generation; it is now {}, and \
-             may hold keys that they lack: to use it, rename it back and restart with `--trust-data-dir`",
+             may be the only copy of some keys",
             aside.display()
+        );
+        tracing::warn!(
+            "to use it after all, stop the node, save the new {} (it has all later writes), put the old one in its \
+             place and restart with `--trust-data-dir`",
+            path.display()
         );
         Ok(())
     }

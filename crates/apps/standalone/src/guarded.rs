@@ -23,6 +23,7 @@ use crate::{
 /// What the safeguards have concluded so far.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Health {
+    pub(crate) has_connected: bool,
     pub(crate) has_caught_up: bool,
     /// Whether the driver has also restored the node's own keys.
     pub(crate) is_ready: bool,
@@ -105,7 +106,10 @@ impl Protocol for GuardedNode {
             self.joining_hellos.remove(&peer);
         }
         match event {
-            ConnectionEvent::Up => self.bridges.connect(now, peer),
+            ConnectionEvent::Up => {
+                self.health.send_modify(|health| health.has_connected = true);
+                self.bridges.connect(now, peer);
+            }
             ConnectionEvent::Down => self.bridges.disconnect(peer),
             _ => {}
         }

@@ -85,6 +85,7 @@ impl Joiner {
                     all_answered && answers.iter().all(|answer| answer.is_ready && answer.is_current);
                 let known = KnownGenerations {
                     last: answers.iter().filter_map(|answer| answer.last_generation).max(),
+                    is_unanswered: answers.is_empty() && !is_founder,
                     margin: if is_certain {
                         0
                     } else {

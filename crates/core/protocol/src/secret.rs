@@ -14,7 +14,8 @@ const PROPERTIES: &str =
     "bits count file interval len length mode path rotation rounds size timeout ttl type";
 
 /// These have other meanings too, so they only count at the end of a name, before any [forms](FORMS).
-const LIKELY_CREDENTIALS: &str = "auth authorization cookie encrypt key keypair keyring pass pwd token";
+const LIKELY_CREDENTIALS: &str =
+    "auth authorization bearer cookie encrypt jwt key keypair keyring pass pwd token";
 /// Words for the form of a credential, without digits, as in `key_base64`.
 const FORMS: &str = "b base data der header hex keys material pem string value";
 /// Before such a word, these show that it has another meaning, as in `versions_per_key`.
@@ -35,10 +36,23 @@ static URL_LOGIN: LazyLock<Regex> =
     LazyLock::new(|| compile(r"(?is)(:\\*/\\*/|%3A%2F%2F)((?:[^:]|:[^/]|:/[^/])+:?)(@|%40)"));
 /// `user:password@` without a URL around it.
 static BARE_LOGIN: LazyLock<Regex> = LazyLock::new(|| compile(r#"()([^\s,=/<"']*:[^\s,</\\"'][^,<]*)(@)"#));
-/// A name that a value follows: of a field, an XML element or an option, or the start of an HTTP credential.
+/// A name that a value follows.
 static NAME: LazyLock<Regex> = LazyLock::new(|| {
+    let quote = r#"(?:\\*["']|\\+u0022|%22|&quot;|\])"#;
+    let forms = [
+        // As in `{"name": "password", "value": "..."}`.
+        format!(r"([\w.-]+){quote}[\s,]*{quote}?value{quote}?\s*[=:]"),
+        format!(r"([\w./-]+){quote}?\s*(?:[=:]|%3[AD])"),
+        r"<(?:\w+:)?([\w-]+)[\s>]".to_owned(),
+        format!(r"\B(-[\w-]+)(?:\s+|{quote}\s*,)"),
+        format!(r"(authorization){quote}|\b(?:bearer|password|requirepass)\s+"),
+    ];
+    compile(&format!("(?i){}", forms.join("|")))
+});
+/// What follows a name without being a credential: nothing, a switch, the next option, or the port of a host.
+static NO_VALUE: LazyLock<Regex> = LazyLock::new(|| {
     compile(
-        r#"(?i)([\w./-]+)(?:\\*["']|%22)?\s*(?:[=:]|%3[AD])|<(\w+)>|\B(-[\w-]+)\s+|(authorization)\\*["']|\bbearer\s+"#,
+        r#"^(?:\s*(?:""|''|"?(?:false|none|null|off|on|true)"?)|\s*"?--[a-z][\w-]*|\d{2,5})(?:[\s,"'}/=]|$)"#,
     )
 });
 /// The value at the start of a text, without its quotes or the name of an authentication scheme.
@@ -105,10 +119,10 @@ fn without_logins(text: &str, logins: &mut Vec<String>) -> String {
         return text.to_owned();
     }
     let mut replace = |found: &Captures<'_>| {
-        // As in `https://example.com/@scope`.
-        let is_path = found[2]
-            .split_once('/')
-            .is_some_and(|(host, _)| host.contains('.') && !host.contains([':', '@']));
+        // As in `https://example.com/a@b` and `file:///node_modules/@scope`.
+        let is_path = found[2].split_once('/').is_some_and(|(host, _)| {
+            !host.contains([':', '@']) && (host.is_empty() || host.contains('.') || found[2].ends_with('/'))
+        });
         if is_path {
             return found[0].to_owned();
         }
@@ -122,15 +136,19 @@ fn without_logins(text: &str, logins: &mut Vec<String>) -> String {
 /// The values that follow the name of a credential: where each starts, and its likely extent.
 fn secret_values(text: &str) -> impl Iterator<Item = (usize, &str)> {
     NAME.captures_iter(text).filter_map(|found| {
-        // A name with a slash is a path or the host of a URL.
-        if first_group(&found).is_some_and(|name| !is_secret(name) || name.contains('/')) {
+        let start = found.get(0)?.end();
+        let rest = &text[start..];
+        // After `=`, a list of values to sweep may go on with a credential.
+        let is_assigned = found[0].ends_with('=');
+        // Only the end of a path counts, and the host of a URL doesn't.
+        let is_credential = first_group(&found).is_none_or(|name| match name.rsplit_once('/') {
+            Some((_, last)) => is_assigned && is_secret(last),
+            None => is_secret(name),
+        });
+        if !is_credential || is_switch(rest) || !is_assigned && NO_VALUE.is_match(rest) {
             return None;
         }
-        let start = found.get(0)?.end();
-        let value = first_group(&VALUE.captures(&text[start..])?)?;
-        // After `=`, a list of values to sweep may go on with a credential.
-        let is_harmless = is_switch(&text[start..]) || !found[0].ends_with('=') && is_among(value, SWITCHES);
-        (!is_harmless).then_some((start, value))
+        Some((start, first_group(&VALUE.captures(rest)?)?))
     })
 }
 
@@ -259,6 +277,16 @@ mod tests {
             (r#"{"db": {"password": "abc"}}"#, r#"{"db": {"password":<redacted>"#),
             (r#""{\"api_key\":\"abc\"}""#, r#""{\"api_key\":<redacted>"#),
             ("<db><password>abc</password></db>", "<db><password><redacted>"),
+            (r#"["--token", "abc"]"#, r#"["--token",<redacted>"#),
+            (r#"{"name": "DB_PASSWORD", "value": "abc"}"#, r#"{"name": "DB_PASSWORD", "value":<redacted>"#),
+            ("<a:api-key type='b'>abc", "<a:api-key <redacted>"),
+            ("db[password]=abc", "db[password]=<redacted>"),
+            ("&quot;jwt&quot;:abc", "&quot;jwt&quot;:<redacted>"),
+            ("port 1\nrequirepass abc", "port 1\nrequirepass <redacted>"),
+            ("node.db/password=abc", "node.db/password=<redacted>"),
+            ("file:///lib/@scope,redis-auth:6379", "file:///lib/@scope,redis-auth:6379"),
+            ("--no-auth --fanout 3", "--no-auth --fanout 3"),
+            (r#"{"key": "", "psk": null, "n": 1}"#, r#"{"key": "", "psk": null, "n": 1}"#),
             ("Server=a;Pwd=abc", "Server=a;Pwd=<redacted>"),
             ("node.args=--fast --api-key abc", "node.args=--fast --api-key <redacted>"),
             ("https://example.com/@scope?to=a@b", "https://example.com/@scope?to=a@b"),

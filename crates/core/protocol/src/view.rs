@@ -106,7 +106,7 @@ pub enum Counter {
     SyncsSent,
     /// Periodic syncs skipped because the links to reachable peers were still busy.
     SyncsSkipped,
-    /// Transfers of a state that is larger than the modeled implementation accepts.
+    /// How often the node has loaded or sent a state that is larger than the modeled implementation accepts.
     OversizedStates,
 }
 

@@ -4,6 +4,7 @@ mod check;
 mod judge;
 
 use rumormill_protocol::Error;
+use rumormill_protocol::secret::redact_value;
 
 use crate::{Better, Metric, MetricGroup, Unit, metric};
 
@@ -65,8 +66,15 @@ impl Threshold {
     /// If a part is missing or malformed, or the value is a change such as `+10%` and `allows_change` is
     /// false.
     pub fn parse(text: &str, allows_change: bool) -> Result<Self, Error> {
-        Self::parse_parts(text, allows_change)
-            .map_err(|error| error.context(format!("invalid threshold `{text}`")))
+        let threshold = Self::parse_parts(text, allows_change)
+            .map_err(|error| error.context(format!("invalid threshold `{text}`")))?;
+        let is_secret =
+            |(key, value): &(String, String)| !value.starts_with('#') && redact_value(key, value) != *value;
+        if threshold.selector.0.iter().any(is_secret) {
+            return Err(Error::input("a threshold can't select rows by a credential")
+                .hint("use the position of the value in its list, as in `{url=#1}`"));
+        }
+        Ok(threshold)
     }
 
     fn parse_parts(text: &str, allows_change: bool) -> Result<Self, Error> {

@@ -268,6 +268,7 @@ impl Protocol for Memberlist {
                 self.serf.load(warm.members.len(), &warm.past_writes);
                 if !self.config.serf {
                     self.user_messages.load(&warm.past_writes);
+                    self.oversized_states += u64::from(self.user_messages.state().is_oversized());
                 }
                 self.written = self.written.max(warm.version(self.start.me));
                 self.warm = Some(warm);

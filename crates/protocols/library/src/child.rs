@@ -98,9 +98,13 @@ pub(crate) enum ReadError {
 /// The words of a shell command, each with the option that it may be the value of.
 pub(crate) fn arguments(command: &str) -> Vec<(String, String)> {
     let words = shlex::split(command).unwrap_or_else(|| vec![command.to_owned()]);
-    let options =
-        words.iter().map(|word| if word.starts_with('-') && !word.contains('=') { word } else { "" });
-    [""].into_iter().chain(options).map(str::to_owned).zip(words.clone()).collect()
+    let mut previous = "";
+    let with_options = words.iter().map(|word| {
+        let option = std::mem::replace(&mut previous, word);
+        let is_value = option.starts_with('-') && !option.contains('=') && !word.starts_with("--");
+        (if is_value { option } else { "" }.to_owned(), word.clone())
+    });
+    with_options.collect()
 }
 
 /// A library's command without its credentials.

@@ -179,13 +179,13 @@ fn with_hint(error: &standalone::Error) -> Error {
         Locked(_) => &["give each node its own `--data-dir`"],
         InvalidGeneration(_) => &["delete that file, which holds no keys, and start with `--join`"],
         DamagedKeys(_) => &[
-            "restore it from a backup, which lacks any later writes that no peer has",
-            "or rename it and start with `--join`; the node then only gets the keys that its peers still have, so keep \
-             the file in case the others can be recovered",
+            "rename it, and keep it in case its keys can be recovered",
+            "then start with `--join`, which only restores the keys that peers still have",
+            "or put a backup in its place and start once with `--trust-data-dir`; the backup's keys replace any newer \
+             values, and keys that were deleted since then return",
         ],
         ForeignKeys(..) => &[
-            "return it to that node's data directory, named after that node's ID, because it may be the only copy of \
-             those keys",
+            "rename it, and keep it unless that node has a newer one, because it may be the only copy of those keys",
             "then put this node's own file back; without one, it only gets the keys that its peers still have",
         ],
         UnknownGeneration => &["pass `--join HOST:PORT`, or `--new-cluster` for the first node"],
@@ -194,8 +194,9 @@ fn with_hint(error: &standalone::Error) -> Error {
             "check `--data-dir`, and that no other node has this `--id`",
             "to keep this directory's keys, restart once with `--trust-data-dir`; they replace any newer values, and \
              keys that were deleted since then return",
-            "to keep the cluster's keys, rename the directory and restart with `--join`; the node loses the keys that \
-             no peer has, such as all that expired after it left, and only the renamed directory still has them",
+            "to keep the cluster's keys, move this ID's `.keys` and `.generation` files out of the directory and restart \
+             with `--join`; the node loses the keys that no peer has, such as all that expired after it left, and only \
+             the moved files still have them",
         ],
         _ => &[],
     };

@@ -254,6 +254,7 @@ fn problem(error: &clap::Error) -> String {
     let context = |kind| error.get(kind).map(ToString::to_string).unwrap_or_default();
     let [argument, value, other] =
         [ContextKind::InvalidArg, ContextKind::InvalidValue, ContextKind::PriorArg].map(context);
+    let value = rumormill_protocol::secret::redact(&value);
 
     match error.kind() {
         ErrorKind::InvalidSubcommand => {

@@ -7,7 +7,10 @@ use humantime::format_duration;
 use itertools::Itertools;
 use rumormill_input::{read_trace, read_values};
 use rumormill_node::SyncStrategy;
-use rumormill_protocol::{Error, SubjectKind, parse_bytes_per_second, secret::redact};
+use rumormill_protocol::{
+    Error, SubjectKind, parse_bytes_per_second,
+    secret::{is_secret, redact, redact_value},
+};
 use rumormill_scenario::{DeclaredProtocol, RUMORMILL, ScenarioBuilder, TraceWindow};
 
 use super::lists;
@@ -377,6 +380,16 @@ pub(super) fn set_value_or_list(
 ) -> Result<(), Error> {
     let (key, value) = setting.split_once('=').unwrap_or_default();
     let items = lists::items(value);
+    // Each item is redacted by itself, so the rest of a credential that has a comma would be saved.
+    let shown = redact_value(key, value);
+    if items.iter().any(|item| redact_value(key, item) == *item && !shown.contains(item) && !is_secret(key)) {
+        return Err(Error::input(format!(
+            "{option}: a comma within or after a credential would start a sweep"
+        ))
+        .hint(format!(
+            "quote each value, as in `--set \"{key}='VALUE'\"`, and sweep them in a scenario's `[matrix]`"
+        )));
+    }
     let applied = if items.len() > 1 {
         lists::set(builder, option, key.trim(), &items)
     } else {

@@ -349,4 +349,10 @@ fn a_state_that_memberlist_would_refuse_makes_the_run_invalid() {
         assert_eq!(output.status.code(), Some(code), "{output:?}");
         assert_eq!(support::result(&dir.path().join("out")).warns("oversized-state"), code == 3);
     }
+
+    let hunt = "hunt --protocol memberlist --nodes 3 --rate 1 --value-size 1000 --state-size 8MB --set cluster.age=7d";
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    assert!(
+        support::error_message(&support::output(dir.path(), &format!("{hunt} --quiet"))).contains("20 MiB")
+    );
 }

@@ -102,6 +102,11 @@ fn errors_do_not_quote_it() {
         format!("run --set node.encrypt_key={SECRET},other --nodes 1"),
         format!("run --set group=[{{node={{token='{SECRET}'}}}}]"),
         format!("hunt --set node.encrypt_key={SECRET},other"),
+        format!("run --set node.encrypt_key:{SECRET}"),
+        format!("run --set node.url=https://ada:a,{SECRET}@host"),
+        format!(
+            "run --set node.url=https://{SECRET}@a,https://b --threshold undelivered{{url=https://{SECRET}@a}}<1"
+        ),
         // The adapter rejects this one, and prints it.
         format!("run {SMALL} --set node.encrypt_key=wrong{} --out out/crash", &SECRET[6..]),
     ] {
@@ -145,4 +150,7 @@ fn secrets_within_values_and_commands_are_hidden_too() {
         assert!(printed.contains("python3 adapter.py") && !printed.contains(&SECRET[6..]), "{printed}");
         assert_no_secret(&dir.join("out"));
     }
+
+    let checked = command(dir, "check --library").arg(fill(library)).output().expect("the binary runs");
+    assert!(!format!("{checked:?}").contains(&SECRET[6..]), "{checked:?}");
 }

@@ -117,28 +117,19 @@ impl Clock {
         let number = text.parse::<f64>();
         self.numbers += u64::from(number.is_ok());
 
+        let refuse = |hint| Err(invalid("time", text, hint));
         let time = match number {
-            Ok(MIN_MILLISECOND_TIMESTAMP..) => {
-                return Err(invalid("time", text, "convert Unix timestamps to seconds"));
-            }
+            Ok(MIN_MILLISECOND_TIMESTAMP..) => return refuse("convert Unix timestamps to seconds"),
             Ok(number @ MIN_TIMESTAMP..) => {
                 self.rounded_timestamps += u64::from(is_rounded(text, number));
                 exact_seconds(text).map(|time| (Kind::Timestamp, time))
             }
             Ok(number) => Duration::try_from_secs_f64(number).ok().map(|time| (Kind::Offset, time)),
             Err(_) if text.contains(':') && !has_seconds(text) => {
-                return Err(invalid(
-                    "time",
-                    text,
-                    "expected hours, minutes and seconds; spreadsheets omit some by default",
-                ));
+                return refuse("expected hours, minutes and seconds; spreadsheets omit some by default");
             }
             Err(_) if text.contains('[') && timestamp(text).is_none() => {
-                return Err(invalid(
-                    "time",
-                    text,
-                    "a zone's name needs its offset, as in 12:00:00+01:00[Europe/Berlin]",
-                ));
+                return refuse("a zone's name needs its offset, as in 12:00:00+01:00[Europe/Berlin]");
             }
             Err(_) if text.contains(':') => timestamp(text)
                 .map(|time| (Kind::Timestamp, time))
@@ -162,8 +153,8 @@ fn has_seconds(text: &str) -> bool {
 
 /// Parses RFC 3339, and the forms that logs, pandas and SQL databases write. Without a zone, the time is in UTC.
 fn timestamp(text: &str) -> Option<Duration> {
-    let mut text =
-        Cow::from(["UTC", "GMT"].iter().find_map(|zone| text.strip_suffix(zone)).unwrap_or(text).trim_end());
+    let without_zone = ["UTC", "GMT", "[UTC]"].iter().find_map(|zone| text.strip_suffix(zone));
+    let mut text = Cow::from(without_zone.unwrap_or(text).trim_end());
     if text.get(4..5) == Some("/") {
         text = text.replacen('/', "-", 2).into();
     }
@@ -229,6 +220,7 @@ mod tests {
             "2026/03/04 12:00:01.250",
             "2026/3/4 9:00:01.250-03:00",
             "1.77262560125e+09",
+            "2026-03-04T12:00:01.250[UTC]",
             "2026-03-04T13:00:01.250+01:00[Europe/Berlin]",
         ] {
             assert_eq!(last_ms(&["1772625600", time]), Ok(1_250), "{time}");

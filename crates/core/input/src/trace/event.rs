@@ -64,14 +64,12 @@ impl Event {
 }
 
 fn name(column: &str, text: String) -> Result<String, Error> {
-    if text.is_empty()
-        || text.len() > MAX_KEY_BYTES
-        || text.contains(|letter: char| letter.is_control() || letter == '\u{feff}')
-    {
+    let is_invisible = |letter: char| letter.is_control() || matches!(letter, '\u{200b}' | '\u{feff}');
+    if text.is_empty() || text.len() > MAX_KEY_BYTES || text.contains(is_invisible) {
         return Err(invalid(
             column,
             &text,
-            "expected 1 to 256 bytes without control characters or byte order marks",
+            "expected 1 to 256 bytes without control or zero-width characters",
         ));
     }
     Ok(text)

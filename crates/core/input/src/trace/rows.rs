@@ -91,7 +91,7 @@ fn index_of(name: &str) -> Option<usize> {
     COLUMNS.iter().position(|known| known.eq_ignore_ascii_case(name))
 }
 
-/// Adds the names of a header or an object. One that resembles a missing column is probably a typo.
+/// Adds the names of a header or an object. One that resembles a column that it lacks is probably a typo.
 fn add_names<'a>(names: &mut Names, row: impl Iterator<Item = &'a String>) -> Result<(), Error> {
     let mut is_taken = [false; COLUMNS.len()];
     let mut new = Vec::new();
@@ -104,13 +104,15 @@ fn add_names<'a>(names: &mut Names, row: impl Iterator<Item = &'a String>) -> Re
     }
     check_limit(names.len(), MAX_NAMES, "columns")?;
 
-    for known in COLUMNS.into_iter().filter(|known| !new.is_empty() && !names.contains(*known)) {
-        if let Some(name) =
-            new.iter().find(|name| name.contains(known) || strsim::osa_distance(name, known) == 1)
-        {
+    for (known, _) in COLUMNS.into_iter().zip(is_taken).filter(|(_, is_taken)| !is_taken) {
+        let is_near = |name: &&String| name.contains(known) || strsim::osa_distance(name, known) == 1;
+        if let Some(name) = new.iter().find(is_near) {
             let hint = format!("rename it to `{known}`, or to something unlike that to ignore it");
             return Err(Error::input(format!("unknown column {name:?}")).hint(hint));
         }
+    }
+    if new.iter().any(|name| name == "date") {
+        return Err(Error::input("unknown column \"date\"").hint("merge it into `time`, or remove it"));
     }
     if names.contains("node") { Ok(()) } else { Err(missing_column("node")) }
 }
@@ -156,7 +158,18 @@ fn table_row(table: &mut Table<impl Read>, header: &[String], cells: Vec<String>
             let hint = "quote cells that contain the separator, or name the column";
             return Err(Error::input("more cells than columns").hint(hint));
         };
-        let Some(index) = index_of(name) else { continue };
+        let mut inner_lines = text.lines().skip(1).filter(|line| line.starts_with(char::is_numeric));
+        if inner_lines.any(|line| line.split([',', ';', '\t']).count() >= header.len()) {
+            let hint = "check for a stray quote, or if this is one cell, use JSON Lines";
+            return Err(Error::input("a quoted cell has lines that look like rows").hint(hint));
+        }
+        let Some(index) = index_of(name) else {
+            let is_event = ["delete", "crash", "leave", "join"].contains(&text.to_lowercase().as_str());
+            if is_event && !header.iter().any(|name| name.eq_ignore_ascii_case("event")) {
+                return Err(missing_column("event"));
+            }
+            continue;
+        };
         let is_json = text.starts_with(['{', '[']) && serde_json::from_str::<&RawValue>(&text).is_ok();
         row[index] = if is_json { compact(&text) } else { text };
     }

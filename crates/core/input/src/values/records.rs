@@ -16,6 +16,9 @@ use crate::json::compact;
 /// How deep to search for the array of records. Each level parses its part of the document again.
 const MAX_DEPTH: usize = 8;
 
+/// At how many brackets to look for JSON below other text.
+const MAX_BRACKETS: usize = 8;
+
 /// The fraction of a document's array bytes that one array needs to be the obvious choice.
 const OBVIOUS_FRACTION: f64 = 0.9;
 
@@ -28,9 +31,7 @@ pub(super) fn split(text: &str) -> Result<Vec<Value>, Error> {
         Err(_) if has_one_object_per_line(text) => Vec::new(),
         Err(error) if starts_like_json(text) => return Err(invalid_json_error(&error)),
         Err(_) if is_json_below_text(text) => {
-            return Err(
-                Error::input("a comment or other text precedes the JSON").hint("remove the lines above it")
-            );
+            return Err(Error::input("a comment or other text precedes the JSON").hint("remove it"));
         }
         Err(_) if is_nested(text) => {
             return Err(Error::input("most lines are indented, so the records seem to span several lines")
@@ -80,14 +81,14 @@ fn starts_like_json(text: &str) -> bool {
 
 /// Whether JSON follows a comment, or makes up most of the file below some other text.
 fn is_json_below_text(text: &str) -> bool {
-    let line_starts = text.match_indices(['\n', '\r']).map(|(end, _)| &text[end + 1..]);
-    let mut candidates =
-        line_starts.filter(|rest| rest.trim_start_matches([' ', '\t']).starts_with(['{', '[']));
-    let Some(rest) = candidates.next() else { return false };
-    let mut documents = Deserializer::from_str(rest).into_iter::<de::IgnoredAny>();
-    while let Some(Ok(_)) = documents.next() {}
-    documents.byte_offset() * 2 > text.len()
-        || text.trim_start().starts_with(['#', '/']) && starts_like_json(rest)
+    let is_commented = text.trim_start().starts_with(['#', '/']);
+    text.match_indices(['{', '[']).take(MAX_BRACKETS).any(|(start, _)| {
+        let mut documents = Deserializer::from_str(&text[start..]).into_iter::<de::IgnoredAny>();
+        while let Some(Ok(_)) = documents.next() {}
+        let (before, after) = text.split_at(start + documents.byte_offset());
+        let is_most = documents.byte_offset() * 2 > text.len();
+        before.contains('\n') && (is_most || is_commented && after.trim().is_empty())
+    })
 }
 
 /// Whether most lines are indented below the first, as in YAML and XML. Right-aligned numbers don't count.
@@ -250,9 +251,14 @@ mod tests {
         for text in ["[\n  {\"a\": 1},", r#"[{"a":1},{"a"#, "{\"a\":1}\n{\"a\":"] {
             assert!(split(text).is_err_and(|error| error.to_string().contains("truncated JSON")), "{text}");
         }
-        for title in
-            ["# Exported from the staging cluster", "// pods", "/*\n * pods\n */", "HTTP/1.1 200\r\n\r"]
-        {
+        for title in [
+            "# Exported from the staging cluster",
+            "// pods",
+            "# a\n[2026] b",
+            "pods =",
+            "/*\n * pods\n */",
+            "HTTP/1.1 200\r\n\r",
+        ] {
             for json in
                 ["[\n{\"id\": 1},\n{\"id\": 2}\n]", r#"  [{"id": 1}, {"id": 2}]"#, "{\"id\": 1}\n{\"id\": 2}"]
             {

@@ -115,15 +115,13 @@ pub(super) fn oversized_datagrams(Facts { run, end, .. }: &Facts<'_>) -> Option<
 }
 
 pub(super) fn oversized_state(Facts { end, .. }: &Facts<'_>) -> Option<Problem> {
-    let nodes = end.traffic.after.snapshot.nodes.iter();
-    let transfers: u64 = nodes.map(|node| node.traffic_counters.counter(Counter::OversizedStates)).sum();
+    let nodes = &end.traffic.after.snapshot.nodes;
     problem_if!(
-        transfers > 0,
+        nodes.iter().any(|node| node.traffic_counters.counter(Counter::OversizedStates) > 0),
         Invalid,
-        "oversized-state",
-        "The state exceeded 20 MiB in {}. memberlist has refused that since 0.6.0, so a real cluster could neither \
-         sync nor add nodes. Use fewer or smaller values.",
-        pluralize(transfers, "push/pull message", "push/pull messages")
+        code::OVERSIZED_STATE,
+        "The state exceeds 20 MiB. memberlist has refused that since 0.6.0, so a real cluster could neither sync nor \
+         add nodes. Use fewer or smaller values."
     )
 }
 

@@ -55,6 +55,8 @@ pub mod code {
     pub const NODE_EXITED: &str = "node-exited";
     /// The measured phase had no packets or no writes.
     pub const NOTHING_MEASURED: &str = "nothing-measured";
+    /// The modeled implementation would refuse a state of this size.
+    pub const OVERSIZED_STATE: &str = "oversized-state";
     /// The nodes rejected some or all of the writes.
     pub const REJECTED_WRITES: &str = "rejected-writes";
 

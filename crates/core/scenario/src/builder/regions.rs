@@ -192,11 +192,10 @@ impl RegionTable {
         for (line, content) in (1..).zip(text.replace("\r\n", "\n").split(['\n', '\r'])) {
             let words = content.split(|letter: char| !letter.is_alphabetic()).filter(|word| !word.is_empty());
             let words = format!(" {} ", words.format(" ")).to_lowercase();
-            let is_ping = line < self.corner.0 && words.contains(" ping");
-            if is_ping
-                || [" rtt ", " rtts ", " round trip", " roundtrip", " two way "]
-                    .iter()
-                    .any(|term| words.contains(term))
+            let has_any = |terms: &[&str]| terms.iter().any(|term| words.contains(term));
+            let is_ping = line < self.corner.0 && has_any(&[" ping ", " pings ", "cloudping"]);
+            if (is_ping || has_any(&["rtt", " round trip", " roundtrip", " two way "]))
+                && !has_any(&[" one way "])
             {
                 let error =
                     Error::input(format!("line {line} speaks of round trips, but this unit is one-way"))
@@ -472,6 +471,7 @@ mod tests {
             "ms,á,b,ç\na\u{301},,20,30\nb,,,40.5\n",
             "rtt (us),\"a\",b,c\na,,40000 us,60000\nb,,,81000\n",
             "# RTT / 2\nms one-way,a,b,c\na,,20,30\nb,,,40.5\n",
+            "# One-way, from the mean RTT\nms,a,b,c\na,,20,30\nb,,,40.5\n",
             "# ms,a,b,c\na,,20,30\nb,,,40.5\n",
             "ms,a,b,c,Share of nodes\na,,20,30,7\nb,,,40.5,7\nc,,,,7\n",
         ] {
@@ -560,6 +560,7 @@ mod tests {
             "ms,a,b\na,,1\nlost,a,b\na,,1\n",
             "ms,a,b\na,,1\nloss,a,b\na,,7\n",
             "from,to,ms\nnorth,south,40\nsouth,north,40\n",
+            "ms,a,b\na,,1\nloss,a,b\na,,1%\nb,0.5,\n",
             "Round-trip times\nms,a,b\na,,10\n",
             "# Ping, March\nms,a,b\na,,10\n",
             "ms,a,b\na,,10\nAll values are RTTs\n",

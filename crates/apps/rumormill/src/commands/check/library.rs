@@ -68,7 +68,7 @@ pub(super) fn check(command: &str, json: bool, registry: &Registry) -> Result<u8
     let first = simulate(&variant, registry, &mut monitor)?;
     let second = simulate(&variant, registry, &mut monitor)?;
 
-    let mut steps = steps(command, &first, &second);
+    let mut steps = steps(&rumormill_library::redact_command(command), &first, &second);
     let keeps_state = variant.case.subject().is_external_store();
     if keeps_state {
         let has_state =

@@ -25,6 +25,8 @@ pub(super) struct Quantity {
     factor: f64,
     /// Whether the top-left cell says `one-way` or `round trip`.
     pub(super) names_direction: bool,
+    /// In a table without a unit, whether the values so far were percentages.
+    has_percentages: Option<bool>,
 }
 
 /// The key that a unit belongs to, and its factor.
@@ -94,18 +96,22 @@ impl Quantity {
             unit: unit.to_owned(),
             factor: factor / ways.unwrap_or(1.0),
             names_direction: ways.is_some(),
+            has_percentages: None,
         })
     }
 
     /// Converts a cell to a validated TOML value.
-    pub(super) fn value(&self, text: &str) -> Result<Value, Error> {
+    pub(super) fn value(&mut self, text: &str) -> Result<Value, Error> {
         let path = format!("network.between.{}", self.key);
         // Only a table of losses can lack a unit.
-        let (unit, factor) = if self.unit.is_empty() && text.ends_with('%') {
-            ("%", 0.01)
-        } else {
-            (&*self.unit, self.factor)
-        };
+        let is_percentage = self.unit.is_empty() && text.ends_with('%');
+        let is_zero = number(text, "%") == Some(0.0);
+        if !is_zero && *self.has_percentages.get_or_insert(is_percentage) != is_percentage {
+            return Err(Error::input("the table mixes percentages and fractions")
+                .hint("write `% loss` in the top-left cell"));
+        }
+
+        let (unit, factor) = if is_percentage { ("%", 0.01) } else { (&*self.unit, self.factor) };
         let value = number(text, unit).map(|number| match self.key {
             "loss" => Value::Float((number * factor * 1e9).round() / 1e9),
             "rate" => format!("{}kbit", (number * factor / 1e3).round()).into(),
