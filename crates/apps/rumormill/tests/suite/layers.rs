@@ -80,7 +80,9 @@ fn may_use(user: &str, used: &str) -> bool {
             core_rank(used).is_some() && core_rank(used) < core_rank("core/recorder")
         }
         "analysis" => !used.starts_with("apps/"),
-        _ if user == "apps/standalone" => ["core/protocol", "core/net", "protocols/node"].contains(&used),
+        _ if user == "apps/standalone" => {
+            ["core/protocol", "core/text", "core/net", "protocols/node"].contains(&used)
+        }
         _ => folder == "apps",
     }
 }
