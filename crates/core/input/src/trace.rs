@@ -97,12 +97,15 @@ fn parse(file: impl Read) -> Result<Recording, Error> {
     let ignored = rows::read(decode(decompress(file)?), &mut |row, line| {
         let event = Event::parse(row, line, &mut clock)?;
         let name = &event.node;
-        let normal = if name.is_ascii() { name.into() } else { Cow::from_iter(name.nfkc()) };
+        // pandas writes integers as floats if a column has gaps.
+        let normal =
+            if name.is_ascii() { name.trim_end_matches(".0").into() } else { Cow::from_iter(name.nfkc()) };
         let (spelling, last_change) =
             nodes.entry(normal.to_lowercase()).or_insert_with(|| (name.clone(), None));
         if spelling != name {
             let [one, other] = [name, spelling].map(|name| name.escape_default());
-            let problem = format!("nodes \"{one}\" and \"{other}\" differ only in case or Unicode form");
+            let problem =
+                format!("nodes \"{one}\" and \"{other}\" differ only in case, Unicode form or `.0`");
             return Err(Error::input(problem).hint("spell them alike, or give one of them another name"));
         }
         match event.operation {

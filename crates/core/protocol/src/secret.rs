@@ -15,11 +15,12 @@ const PROPERTIES: &str =
 
 /// These have other meanings too, so they only count at the end of a name, before any [forms](FORMS).
 const LIKELY_CREDENTIALS: &str =
-    "auth authorization bearer cookie encrypt jwt key keypair keyring pass pwd token";
+    "auth authorization bearer cookie encrypt jwt key keypair keyring pass pwd token tokens";
 /// Words for the form of a credential, without digits, as in `key_base64`.
 const FORMS: &str = "b base data der header hex keys material pem string value";
 /// Before such a word, these show that it has another meaning, as in `versions_per_key`.
-const OTHER_MEANINGS: &str = "by cache first hash hot initial last max min partition per routing shard sort";
+const OTHER_MEANINGS: &str =
+    "by cache first hash hot initial last max min num partition per routing shard sort";
 
 /// Values that only switch a feature on or off.
 const SWITCHES: &str = "false none off on true";
@@ -33,13 +34,15 @@ const ESCAPE: &str =
 
 /// The start of a URL, and its user information. A password may contain anything but the start of another URL.
 static URL_LOGIN: LazyLock<Regex> =
-    LazyLock::new(|| compile(r"(?is)(:\\*/\\*/|%3A%2F%2F)((?:[^:]|:[^/]|:/[^/])+:?)(@|%40)"));
+    LazyLock::new(|| compile(r#"(?is)((?::|^|[\s="'])\\*/\\*/|%3A%2F%2F)((?:[^:]|:[^/]|:/[^/])+:?)(@|%40)"#));
 /// `user:password@` without a URL around it.
 static BARE_LOGIN: LazyLock<Regex> = LazyLock::new(|| compile(r#"()([^\s,=/<"']*:[^\s,</\\"'][^,<]*)(@)"#));
 /// A name that a value follows.
 static NAME: LazyLock<Regex> = LazyLock::new(|| {
     let quote = r#"(?:\\*["']|\\+u0022|%22|&quot;|\])"#;
     let forms = [
+        // curl's option for a user and a password.
+        r"\B--?u(?:ser)?[\s=]+[^\s:]+:".to_owned(),
         // As in `{"name": "password", "value": "..."}`.
         format!(r"([\w.-]+){quote}[\s,]*{quote}?value{quote}?\s*[=:]"),
         format!(r"([\w./-]+){quote}?\s*(?:[=:]|%3[AD])"),
@@ -102,7 +105,8 @@ fn is_switch(value: &str) -> bool {
 
 /// The value of a setting, without credentials.
 pub fn redact_value(name: &str, value: &str) -> String {
-    if is_secret(name) && !is_switch(value) { REDACTED.to_owned() } else { redact(value) }
+    let is_login = matches!(name, "-u" | "--user") && value.contains(':');
+    if is_login || is_secret(name) && !is_switch(value) { REDACTED.to_owned() } else { redact(value) }
 }
 
 /// Removes credentials from a text that may have fields, options, headers, lists and URLs. A secret's value takes the
@@ -224,6 +228,11 @@ mod tests {
     }
 
     #[test]
+    fn a_user_is_secret_only_with_a_password() {
+        assert_eq!(["ada", "ada:abc"].map(|value| redact_value("--user", value)), ["ada", REDACTED]);
+    }
+
+    #[test]
     fn a_secret_that_starts_with_another_is_hidden_whole() {
         let settings =
             [("key", "abc"), ("key2", "abcdef")].map(|(name, value)| (name.to_owned(), value.to_owned()));
@@ -287,6 +296,9 @@ mod tests {
             ("file:///lib/@scope,redis-auth:6379", "file:///lib/@scope,redis-auth:6379"),
             ("--no-auth --fanout 3", "--no-auth --fanout 3"),
             (r#"{"key": "", "psk": null, "n": 1}"#, r#"{"key": "", "psk": null, "n": 1}"#),
+            ("node.url=//abc@host", "node.url=//<redacted>@host"),
+            ("node.tokens=abc", "node.tokens=<redacted>"),
+            ("node.args=--user ada:abc", "node.args=--user ada:<redacted>"),
             ("Server=a;Pwd=abc", "Server=a;Pwd=<redacted>"),
             ("node.args=--fast --api-key abc", "node.args=--fast --api-key <redacted>"),
             ("https://example.com/@scope?to=a@b", "https://example.com/@scope?to=a@b"),

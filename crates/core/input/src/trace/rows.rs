@@ -2,7 +2,7 @@
 
 use std::{
     borrow::Cow,
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeSet,
     io::{self, BufRead, BufReader, Cursor, Read},
 };
 
@@ -12,7 +12,7 @@ use rumormill_text::{MAX_ROW_BYTES, Table, not_utf8};
 use serde_json::value::RawValue;
 
 use super::{at_line, check_limit};
-use crate::json::compact;
+use crate::json::{compact, members};
 
 /// How much of a file is searched for its first character.
 const START_BYTES: u64 = 4_096;
@@ -27,6 +27,9 @@ pub(super) type Row = [String; COLUMNS.len()];
 
 /// The columns that a file has named so far, in lower case.
 type Names = BTreeSet<String>;
+
+/// A table's names, and the cells of its header.
+type Header = (Names, Vec<String>);
 
 /// Receives each row with its line.
 type OnRow<'a> = &'a mut dyn FnMut(Row, u64) -> Result<(), Error>;
@@ -68,19 +71,19 @@ fn read_json(mut text: impl BufRead, on_row: OnRow<'_>) -> Result<Names, Error> 
 fn read_table(text: impl Read, on_row: OnRow<'_>) -> Result<Names, Error> {
     let parse_header = |row: &rumormill_text::Row| {
         let mut names = Names::new();
-        add_names(&mut names, row.cells.iter()).map_err(at_line(row.line))?;
+        add_names(&mut names, row.cells.iter().map(|name| &**name)).map_err(at_line(row.line))?;
         // This also keeps a title such as `Node,web-1` from being the header.
         check_time(&names, row.first_column > 1).map_err(at_line(row.line))?;
         Ok((names, row.cells.clone()))
     };
-    let Some(((names, header), mut table)) = Table::open(text, parse_header)? else {
+    let Some((header, mut table)) = Table::open(text, parse_header)? else {
         return Ok(Names::new());
     };
 
     while let Some(rumormill_text::Row { line, cells, .. }) = table.read()? {
         table_row(&mut table, &header, cells).and_then(|row| on_row(row, line)).map_err(at_line(line))?;
     }
-    Ok(names)
+    Ok(header.0)
 }
 
 fn unreadable(error: io::Error) -> Error {
@@ -92,7 +95,7 @@ fn index_of(name: &str) -> Option<usize> {
 }
 
 /// Adds the names of a header or an object. One that resembles a column that it lacks is probably a typo.
-fn add_names<'a>(names: &mut Names, row: impl Iterator<Item = &'a String>) -> Result<(), Error> {
+fn add_names<'a>(names: &mut Names, row: impl Iterator<Item = &'a str>) -> Result<(), Error> {
     let mut is_taken = [false; COLUMNS.len()];
     let mut new = Vec::new();
     for name in row.filter(|name| !name.is_empty()) {
@@ -124,8 +127,7 @@ fn check_time(names: &Names, has_index: bool) -> Result<(), Error> {
 }
 
 fn missing_column(name: &str) -> Error {
-    Error::input(format!("missing column {name:?}"))
-        .hint("if it has no name or another one, give it that name")
+    Error::input(format!("missing column {name:?}")).hint("add it, or give an existing one that name")
 }
 
 fn json_row(text: &str, names: &mut Names) -> Result<Row, Error> {
@@ -137,21 +139,30 @@ fn json_row(text: &str, names: &mut Names) -> Result<Row, Error> {
     if !text.starts_with('{') {
         return Err(Error::input(format!("expected an object, but found {:?}", shortened(text))).hint(hint));
     }
-    let cells: BTreeMap<String, &RawValue> = serde_json::from_str(text).map_err(invalid)?;
-    add_names(names, cells.keys())?;
+    let cells = members(text).map_err(invalid)?;
+    add_names(names, cells.iter().map(|(name, _)| *name))?;
 
     let mut row = Row::default();
-    for (name, cell) in cells {
-        match (index_of(&name), cell.get()) {
-            (None, _) | (_, "null") => {}
-            (Some(index), json) if !json.starts_with('"') => row[index] = compact(json),
-            (Some(index), json) => row[index] = serde_json::from_str(json).map_err(invalid)?,
-        }
+    for (name, json) in cells.into_iter().filter(|(_, json)| *json != "null") {
+        let text = if json.starts_with('"') { serde_json::from_str(json) } else { Ok(compact(json)) };
+        place(&mut row, names, name, text.map_err(invalid)?)?;
     }
     Ok(row)
 }
 
-fn table_row(table: &mut Table<impl Read>, header: &[String], cells: Vec<String>) -> Result<Row, Error> {
+/// Puts a cell in its column, or ignores it unless the events seem to be there.
+fn place(row: &mut Row, names: &Names, name: &str, text: String) -> Result<(), Error> {
+    let is_event = || ["delete", "crash", "leave", "join"].contains(&text.to_lowercase().as_str());
+    match index_of(name) {
+        Some(index) => row[index] = text,
+        None if !names.contains("event") && is_event() => return Err(missing_column("event")),
+        None => {}
+    }
+    Ok(())
+}
+
+fn table_row(table: &mut Table<impl Read>, header: &Header, cells: Vec<String>) -> Result<Row, Error> {
+    let (names, header) = header;
     let mut row = Row::default();
     for (column, text) in cells.into_iter().enumerate().filter(|(_, text)| !text.is_empty()) {
         let Some(name) = header.get(column).filter(|name| !name.is_empty()) else {
@@ -163,15 +174,8 @@ fn table_row(table: &mut Table<impl Read>, header: &[String], cells: Vec<String>
             let hint = "check for a stray quote, or if this is one cell, use JSON Lines";
             return Err(Error::input("a quoted cell has lines that look like rows").hint(hint));
         }
-        let Some(index) = index_of(name) else {
-            let is_event = ["delete", "crash", "leave", "join"].contains(&text.to_lowercase().as_str());
-            if is_event && !header.iter().any(|name| name.eq_ignore_ascii_case("event")) {
-                return Err(missing_column("event"));
-            }
-            continue;
-        };
         let is_json = text.starts_with(['{', '[']) && serde_json::from_str::<&RawValue>(&text).is_ok();
-        row[index] = if is_json { compact(&text) } else { text };
+        place(&mut row, names, name, if is_json { compact(&text) } else { text })?;
     }
 
     let [time, _, event, key, value, bytes] = &mut row;

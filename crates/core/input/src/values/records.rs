@@ -1,17 +1,12 @@
 //! Splits the text of a `--values` file into records.
 
-use std::fmt;
-
 use rumormill_protocol::{Error, Value};
 use rumormill_scenario::ValueFile;
-use serde::{
-    Deserializer as _,
-    de::{self, MapAccess, SeqAccess, Visitor},
-};
+use serde::de::IgnoredAny;
 use serde_json::{Deserializer, value::RawValue};
 
 use super::too_many_error;
-use crate::json::compact;
+use crate::json::{compact, members};
 
 /// How deep to search for the array of records. Each level parses its part of the document again.
 const MAX_DEPTH: usize = 8;
@@ -29,7 +24,10 @@ pub(super) fn split(text: &str) -> Result<Vec<Value>, Error> {
         Ok(documents) => documents,
         // JSON Lines with extensions, such as Python's `NaN`.
         Err(_) if has_one_object_per_line(text) => Vec::new(),
-        Err(error) if starts_like_json(text) => return Err(invalid_json_error(&error)),
+        Err(error) if starts_like_json(text) => {
+            let hint = "export it again, or keep the valid lines of a JSON Lines file with `jq -cR 'fromjson?' FILE`";
+            return Err(Error::input(format!("invalid or truncated JSON: {error}")).hint(hint));
+        }
         Err(_) if is_json_below_text(text) => {
             return Err(Error::input("a comment or other text precedes the JSON").hint("remove it"));
         }
@@ -83,7 +81,7 @@ fn starts_like_json(text: &str) -> bool {
 fn is_json_below_text(text: &str) -> bool {
     let is_commented = text.trim_start().starts_with(['#', '/']);
     text.match_indices(['{', '[']).take(MAX_BRACKETS).any(|(start, _)| {
-        let mut documents = Deserializer::from_str(&text[start..]).into_iter::<de::IgnoredAny>();
+        let mut documents = Deserializer::from_str(&text[start..]).into_iter::<IgnoredAny>();
         while let Some(Ok(_)) = documents.next() {}
         let (before, after) = text.split_at(start + documents.byte_offset());
         let is_most = documents.byte_offset() * 2 > text.len();
@@ -152,49 +150,9 @@ impl<'a> RecordArrays<'a> {
 
 /// The text of each value in a valid JSON array or object.
 fn children(json: &str) -> Result<Vec<&str>, Error> {
-    Deserializer::from_str(json)
-        .deserialize_any(BoundedChildren)
-        .map_err(|error| if error.is_data() { too_many_error() } else { invalid_json_error(&error) })
+    Ok(members(json).map_err(|_| too_many_error())?.into_iter().map(|(_, value)| value).collect())
 }
 
-/// Stops at [`ValueFile::MAX_COUNT`], since a plain `Vec` or map would let a file allocate gigabytes.
-struct BoundedChildren;
-
-impl BoundedChildren {
-    fn collect<'a, E: de::Error>(
-        mut next: impl FnMut() -> Result<Option<&'a RawValue>, E>,
-    ) -> Result<Vec<&'a str>, E> {
-        let mut children = Vec::new();
-        while let Some(child) = next()? {
-            if children.len() == ValueFile::MAX_COUNT {
-                return Err(E::custom("too many values"));
-            }
-            children.push(child.get());
-        }
-        Ok(children)
-    }
-}
-
-impl<'a> Visitor<'a> for BoundedChildren {
-    type Value = Vec<&'a str>;
-
-    fn expecting(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        out.write_str("an array or object")
-    }
-
-    fn visit_seq<A: SeqAccess<'a>>(self, mut array: A) -> Result<Self::Value, A::Error> {
-        Self::collect(|| array.next_element())
-    }
-
-    fn visit_map<A: MapAccess<'a>>(self, mut object: A) -> Result<Self::Value, A::Error> {
-        Self::collect(|| Ok(object.next_entry()?.map(|(de::IgnoredAny, value)| value)))
-    }
-}
-
-fn invalid_json_error(error: &serde_json::Error) -> Error {
-    Error::input(format!("invalid or truncated JSON: {error}"))
-        .hint("export it again, or keep the valid lines of a JSON Lines file with `jq -cR 'fromjson?' FILE`")
-}
 #[cfg(test)]
 mod tests {
     use super::*;
